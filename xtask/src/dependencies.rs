@@ -1,4 +1,4 @@
-//! The licences and sources of all crates that are built for Linux, as `cargo deny check licenses sources` would judge them.
+//! The licences and sources of all crates that are built for Linux, as `cargo deny check licenses sources` would check them.
 
 use std::path::Path;
 use std::process::Command;

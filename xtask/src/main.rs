@@ -20,7 +20,7 @@ const USAGE: &str = "usage: cargo xtask tidy | operations | models BOTOCORE_DATA
 
 fn main() -> Result<ExitCode> {
     let asked: Vec<String> = env::args().skip(1).collect();
-    // Cargo's word at run time: the program may have been built for another checkout.
+    // Read Cargo's variable at run time: the program may have been built for another checkout.
     let own = env::var_os("CARGO_MANIFEST_DIR").context("run it as `cargo xtask`")?;
     let root = Path::new(&own)
         .parent()

@@ -20,20 +20,20 @@ struct Choices {
     /// Folders of botocore's `data`.
     models: Vec<String>,
     members: Members,
-    /// Members whose values stay out of audit records, besides those that the model calls sensitive.
+    /// Request parameters whose values stay out of audit records, besides those that the model calls sensitive.
     #[serde(default)]
     hidden: Vec<String>,
     /// The offered operations, by their `Effect`.
     operations: BTreeMap<String, Vec<String>>,
-    /// Members with the reason that the caller is given.
+    /// Refused request parameters, with the reason that the caller is given.
     #[serde(default)]
     refused: BTreeMap<String, String>,
-    /// Members that are accepted and named in `x-quorate-ignored`, with the reason why that is harmless.
+    /// Request parameters that are accepted and named in `x-quorate-ignored`, with the reason why that is harmless.
     #[serde(default)]
     without_effect: BTreeMap<String, String>,
 }
 
-/// The code that is generated for members.
+/// The code that is generated for request parameters.
 #[derive(Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Members {
@@ -170,7 +170,7 @@ fn rust_type(model: &Value, member: &str, reference: &Value) -> &'static str {
     }
 }
 
-/// Whether any part of a member is marked as sensitive, or is binary.
+/// Whether any part of a request parameter is marked as sensitive, or is binary.
 fn is_sensitive(model: &Value, reference: &Value) -> bool {
     let mut waiting = vec![reference];
     let mut seen = BTreeSet::new();

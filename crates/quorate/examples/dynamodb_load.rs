@@ -1,4 +1,4 @@
-//! Load for a DynamoDB endpoint, Quorate's or another's: signed requests over kept connections, one under way on each.
+//! Load for a DynamoDB endpoint, Quorate's or another's: signed requests over keep-alive connections, one in flight on each.
 //!
 //! Prints one line of JSON: operations a second, latency by percentile, failures. `bench/dynamodb.py` runs it. The
 //! credentials come from `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
@@ -20,14 +20,14 @@ use tokio::net::TcpStream;
 use quorate_base::UnixMillis;
 use quorate_wire::sigv4::{RequestTime, Scope, Secret, SignedRequest, sign};
 
-/// What is asked.
+/// The operation to benchmark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Op {
     /// PutItem of a random item.
     Put,
     /// GetItem with ConsistentRead.
     GetStrong,
-    /// GetItem without.
+    /// GetItem without ConsistentRead.
     GetEventual,
     /// UpdateItem ADD on one counter.
     UpdateHot,
@@ -35,7 +35,7 @@ enum Op {
     UpdateMany,
     /// Query of the first 20 items of a collection.
     Query,
-    /// A constant behind the signature check: sts GetCallerIdentity.
+    /// The baseline: STS GetCallerIdentity, which returns a constant after the signature check.
     Floor,
 }
 
@@ -57,7 +57,7 @@ struct Arguments {
     /// Connections, each with one request under way.
     #[arg(long, default_value_t = 16)]
     connections: usize,
-    /// Seconds that count; one more before them does not.
+    /// Seconds to measure, after one second of warm-up.
     #[arg(long, default_value_t = 5)]
     seconds: u64,
     /// Items, in collections of 20.
@@ -135,7 +135,7 @@ impl Client {
         })
     }
 
-    /// Asks until the time is over; the microseconds of each answer that counts, and how many failed.
+    /// Sends requests until the deadline. Returns the measured latencies in microseconds, and the number of failures.
     async fn run(
         &mut self,
         arguments: &Arguments,
@@ -239,7 +239,7 @@ fn question(op: Op, arguments: &Arguments, item: u64) -> (&'static str, Option<S
     let (name, body) = match op {
         Op::Put => {
             let mut whole = key;
-            // An item that is put as it was changes nothing, and one letter over and over packs to nothing.
+            // Use a random payload: an identical put changes nothing, and a repeated letter compresses too well.
             let mut noise = vec![0; arguments.bytes / 2];
             rand::rng().fill(&mut noise[..]);
             whole["payload"] = json!({"S": hex::encode(noise)});

@@ -1,4 +1,4 @@
-//! Rights and the audit trail, wired into gateways and nodes.
+//! Authorization and the audit trail, wired into gateways and nodes.
 
 use std::sync::Arc;
 

@@ -66,7 +66,7 @@ impl Agents {
         })
     }
 
-    /// Starts what runs beside the drivers, also before and after them.
+    /// Spawns the maintenance tasks, which also run before the drivers start and after they stop.
     pub(crate) fn spawn_upkeep(&self, tasks: &mut JoinSet<()>, engines: HostEngines) {
         tasks.spawn(quorate_aurora::agent::run_segments(self.aurora.clone()));
         tasks.spawn(self.rds.clone().answer_logins());
@@ -123,7 +123,7 @@ fn enable_limits(folder: &Path) {
     }
 }
 
-/// The agent that runs PostgreSQL; what it found of engines serves clusters, too.
+/// Builds the RDS agent. The engines that it discovers also serve clusters.
 pub(crate) fn rds_agent(
     parts: &AgentParts<'_>,
 ) -> anyhow::Result<Arc<quorate_rds::agent::AgentHost>> {
@@ -219,7 +219,7 @@ pub(crate) fn cache_agent(
     Ok(Arc::new(host.with_archive(parts.archive.cloned())))
 }
 
-/// Checks tokens and the rights of their keys, by the node's own view.
+/// Verifies IAM login tokens and their keys' permissions, against the node's local view.
 fn login_check(parts: &AgentParts<'_>) -> quorate_wire::sigv4::token::LoginCheck {
     let region = parts.own.info.id.zone().region();
     crate::access::gate(vec![(region, parts.catalog.clone())], parts.config).login_check()

@@ -23,7 +23,7 @@ pub(crate) fn open_archive(config: &Config) -> Result<Archive, String> {
     Archive::open(archive).map_err(|error| error.to_string())
 }
 
-/// Checks the archive again and again, and has the node's session carry the result; for as long as it is polled.
+/// Checks the archive periodically, and reports the result through the node's session. Runs until dropped.
 pub(crate) async fn report_archive(archive: Result<Archive, String>, lease: Lease) {
     let mut last = None;
     loop {
@@ -49,8 +49,8 @@ pub(crate) async fn report_archive(archive: Result<Archive, String>, lease: Leas
     }
 }
 
-/// Refuses to begin a new installation with a bucket that could never restore a backup. Anything else may pass, and is left to
-/// the nodes to report.
+/// Refuses to begin a new installation with a bucket that could never restore a backup. Other failures may be transient, and are
+/// left to the nodes to report.
 pub(crate) async fn refuse_unfit_bucket(config: &Config) -> anyhow::Result<()> {
     let Some(bucket @ ArchiveConfig::S3(_)) = &config.archive else {
         return Ok(());

@@ -1,4 +1,4 @@
-//! The moments to which databases can be restored, and when that was last tried.
+//! Each database's PITR window, and its last trial restore.
 
 use serde::Serialize;
 
@@ -19,15 +19,15 @@ pub(crate) struct BackupRow {
     region: RegionName,
     pub(crate) id: String,
     pub(crate) engine: String,
-    /// The first moment that can be restored.
+    /// The earliest restorable time.
     pub(crate) earliest: Option<UnixMillis>,
-    /// The last one.
+    /// The latest restorable time.
     pub(crate) latest: Option<UnixMillis>,
-    /// The first and last moment of each stretch between gaps.
+    /// The start and end of each restorable range between gaps.
     stretches: Vec<(UnixMillis, UnixMillis)>,
-    /// When a backup was last restored for a test, and was whole.
+    /// When a trial restore last succeeded.
     pub(crate) proved_at: Option<UnixMillis>,
-    /// How long that took.
+    /// How long that trial restore took.
     pub(crate) proved_in_ms: Option<u64>,
     /// Why the last test failed, or the last step of a table's backup.
     pub(crate) failure: Option<String>,

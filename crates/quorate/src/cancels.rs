@@ -62,7 +62,7 @@ impl NodeCancels {
     }
 }
 
-/// Gives a server a cancel request as its client would; the server closes once it has looked at it.
+/// Forwards a cancel request to a server, which closes the connection once it has processed it.
 async fn pass_on(target: SocketAddr, packet: &[u8]) -> anyhow::Result<()> {
     let exchange = async {
         let mut stream = TcpStream::connect(target).await?;
@@ -82,7 +82,7 @@ impl CancelHandler for NodeCancels {
         packet: Vec<u8>,
     ) -> Boxed<'a, ()> {
         Box::pin(async move {
-            // A cancel that does not arrive is one that came too late: clients expect no answer.
+            // A lost cancel request is equivalent to a late one: clients expect no reply.
             if let Err(e) = self.ask(endpoint_id, region, target, packet).await {
                 tracing::info!(endpoint_id, error = %e, "a cancel request was not delivered");
             }

@@ -41,7 +41,7 @@ pub(crate) fn follow_files(
     Ok(())
 }
 
-/// Has the first region sign a certificate, again and again. Does nothing if the operator has one.
+/// Has the first region sign a certificate, and renew it periodically. Does nothing if the operator has one.
 pub(crate) fn follow_regions(
     config: &Config,
     regions: &[GatewayRegion],

@@ -71,11 +71,11 @@ impl DataOption {
 enum Command {
     /// Run regions of three zones and a gateway on this machine, until Ctrl-C
     Up(UpArgs),
-    /// Remove all resources of a region in the mode for tests, and run its scripts again
+    /// Remove all resources of a region in test mode, and run its scripts again
     Reset(DataOption),
     /// Succeed if the API is ready; for health checks
     Health(DataOption),
-    /// Check this machine: engines, /dev/fuse, rights, disk, ports and clocks, each with its remedy
+    /// Check this machine: engines, /dev/fuse, privileges, disk, ports and clocks, each with its remedy
     Doctor(DoctorArgs),
     /// Print and open a one-time link to the console, which shows the region live in a browser
     Console(ConsoleArgs),
@@ -104,7 +104,7 @@ enum Command {
     Logs(LogsArgs),
     /// Show each database's restorable times and its last trial restore, or what an archive holds
     Backups(BackupsArgs),
-    /// Build regions anew from their archive, with every resource at its latest restorable moment
+    /// Rebuild regions from their archive, with every resource at its latest restorable time
     Restore(RestoreArgs),
     /// List the engines that this host runs, and add others of any version
     Engine(EngineArgs),
@@ -275,7 +275,7 @@ pub(crate) struct MembersArgs {
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
-    /// Print the table of recorded members for the manual
+    /// Print the manual's table of request parameters that are only stored
     #[arg(long, hide = true)]
     pub(crate) markdown: bool,
 }
@@ -357,7 +357,7 @@ pub(crate) fn run() -> ExitCode {
         }
     };
     let result = runtime.block_on(dispatch(cli.command));
-    // An error is the last line.
+    // Flush the log first, so that an error is the last line printed.
     drop(log);
     match result {
         Ok(code) => code,
@@ -369,7 +369,7 @@ pub(crate) fn run() -> ExitCode {
     }
 }
 
-/// Servers tell what they do; the other commands only what goes wrong.
+/// The default log filter: servers log their activity, other commands only problems.
 fn default_filter(command: &Command) -> EnvFilter {
     EnvFilter::new(match command {
         Command::Host(_) => {

@@ -12,7 +12,8 @@ use quorate_installation::config::Config;
 use quorate_installation::data_key::KeySource;
 use quorate_installation::layout::Layout;
 
-/// The account of the node in `folder`. The means in force are noted for `quorate doctor`, which may have other rights.
+/// The account of the node in `folder`. The confinement mechanisms in use are recorded for `quorate doctor`, which may have other
+/// privileges.
 pub(crate) fn engine_account(folder: &Path, config: &Config) -> anyhow::Result<EngineAccount> {
     let mut account = EngineAccount::resolve(Some(&config.engine_account))?;
     account.shut_out_others(folder)?;
@@ -52,7 +53,7 @@ pub(crate) fn engine_account(folder: &Path, config: &Config) -> anyhow::Result<E
     Ok(account)
 }
 
-/// Whether the node in `folder` must seal the files of encrypted resources, and is not known to be able to.
+/// Whether the node in `folder` must encrypt the files of encrypted resources, and is not known to be able to.
 pub(crate) fn refuses_encrypted(folder: &Path, config: &Config) -> bool {
     config.require_sealed_storage
         && !matches!(

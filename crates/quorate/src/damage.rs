@@ -2,7 +2,7 @@
 //!
 //! Invariants
 //! - A copy is renamed, never removed: the others may be damaged too.
-//! - A copy that still serves is given up only while the region lacks nothing else, and by one node at a time.
+//! - A copy that still serves is set aside only while the region is otherwise healthy, and by one node at a time.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -24,10 +24,10 @@ use crate::node::Own;
 
 const SET_ASIDE: &str = ".damaged-";
 const SUBJECT: &str = "damage";
-/// Nodes that restart more often than they scrub must still get to it.
+/// The delay before the first scrub. Nodes that restart more often than the scrub interval must still scrub.
 const FIRST_SCRUB_AFTER: Duration = Duration::from_secs(600);
 const POLL_EVERY: Duration = Duration::from_secs(3);
-/// A node that has just returned is alive some seconds before it votes again.
+/// Consecutive polls that must find the region healthy. A restarted node is alive some seconds before it votes again.
 const WHOLE_POLLS_MIN: u32 = 3;
 /// How long a node whose log has stopped looks for the cause.
 const LAST_SCRUB_MAX: Duration = Duration::from_secs(120);
@@ -68,7 +68,7 @@ impl Store {
         Ok(entries.iter().map(std::fs::DirEntry::path).collect())
     }
 
-    /// Opens it in its folder; in an empty one if it is damaged.
+    /// Opens the store. If it is damaged, sets it aside and opens an empty one.
     pub(crate) async fn open<T>(
         self,
         node: &Path,

@@ -1,4 +1,4 @@
-//! The clusters and the secrets that the Data API is told of.
+//! Gives the Data API access to clusters and secrets.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ impl LiveDirectory {
             return Ok(vec![Need::anywhere("secretsmanager:GetSecretValue")]);
         }
         let mut needs = self.secrets.needs(&reading, Depth::Keys).await?;
-        // The others are steps that Secrets Manager takes.
+        // The other permissions are for steps that Secrets Manager takes.
         if let Some(own) = needs.first_mut() {
             *own = own.clone().via("rds-data");
         }

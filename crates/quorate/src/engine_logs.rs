@@ -1,4 +1,4 @@
-//! Log files of engines, asked of the nodes that run them.
+//! Log files of engines, fetched from the nodes that run them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use quorate_region::transport::Caller;
 /// Longest wait for a node's answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Asks the nodes of a region.
+/// Fetches engine logs from a region's nodes.
 pub(crate) struct EngineLogs {
     catalog: Catalog,
     caller: Arc<Caller>,

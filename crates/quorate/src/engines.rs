@@ -20,7 +20,7 @@ use quorate_rds::offerings::{Program, version_key};
 
 use crate::confinement::engine_account;
 
-/// Time between two looks at what was added.
+/// The polling interval for added engines.
 const POLL_EVERY: Duration = Duration::from_secs(1);
 
 /// An engine that was found.
@@ -79,7 +79,7 @@ pub(crate) struct HostEngines {
 }
 
 impl HostEngines {
-    /// Those of the configuration's folders, and of the added ones those in `known`. Looks at nothing.
+    /// The engines in the configured folders, and the added ones in `known`. Does not scan for them yet.
     pub(crate) fn new(
         config: &Config,
         account: EngineAccount,
@@ -97,8 +97,8 @@ impl HostEngines {
         }
     }
 
-    /// Those of the node in `folder`, whose host has a list of added engines in `added`. One that cannot be read keeps no
-    /// database from starting that runs with the host's own engines.
+    /// The engines of the node in `folder`; `added` has the host's list of added engines. An unreadable list does not block
+    /// databases that use the host's own engines.
     pub(crate) fn of_node(
         folder: &Path,
         config: &Config,
@@ -131,7 +131,7 @@ impl HostEngines {
             find_mysql(Flavour::Mariadb, &self.mariadb_bin_dirs),
             "no MariaDB of its own",
         )?;
-        // Few hosts have one: MariaDB stands in for it.
+        // Few hosts have MySQL: MariaDB stands in for it.
         match find_mysql(Flavour::Mysql, &self.mysql_bin_dirs) {
             Err(EngineError::ServerMissing { .. }) => {}
             found => own.extend(found?),
@@ -149,7 +149,7 @@ impl HostEngines {
         Ok(rds::Installs { postgres, mysql })
     }
 
-    /// The caches' programs, likewise.
+    /// The cache engines' programs. A host's own come before added ones of the same version.
     pub(crate) fn caches(&self, added: &[AddedEngine]) -> anyhow::Result<elasticache::Installs> {
         let own = found(
             find_redis(&self.cache_bin_dirs),
@@ -202,7 +202,7 @@ impl HostEngines {
         Ok(skipped)
     }
 
-    /// The installations of some engines in the roots that were added for them. A root that cannot be used is told of and left out.
+    /// The installations of some engines in the roots that were added for them. A root that cannot be used is logged and skipped.
     fn added<I>(
         &self,
         added: &[AddedEngine],
@@ -232,7 +232,7 @@ impl HostEngines {
     }
 }
 
-/// Those of the first, and what the second has besides.
+/// The union of both lists; `first` wins for duplicates.
 fn joined<I>(first: Vec<I>, second: Vec<I>, is_same: impl Fn(&I, &I) -> bool) -> Vec<I> {
     let mut all = first;
     for one in second {
@@ -288,7 +288,7 @@ fn of_memcached(install: &MemcachedInstall) -> Found {
     Found::new("memcached", version, &install.program, install.root())
 }
 
-/// Has a running node take note of engines that are added or removed, for as long as it is polled.
+/// Updates a running node when engines are added or removed. Runs until dropped.
 pub(crate) async fn follow_engines(
     mut engines: HostEngines,
     databases: Arc<rds::AgentHost>,

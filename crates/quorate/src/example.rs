@@ -28,7 +28,7 @@ const ORDERS: [(&str, &str, &str, &str); 4] = [
 const ACTIVE_WITHIN: Duration = Duration::from_secs(30);
 const POLL_EVERY: Duration = Duration::from_millis(50);
 
-/// Asks for each resource, and says what became of it. The engines start afterwards.
+/// Creates each resource, and returns a summary of the results. The engines start afterwards.
 pub(crate) async fn fill(api: &ApiClient) -> String {
     let asked = [
         (INSTANCE, "RDS: Multi-AZ PostgreSQL", instance(api).await),

@@ -143,7 +143,7 @@ fn start_relay(
     Relay::start(relay_config, Some(cancels), stop.clone()).context("the relays cannot be started")
 }
 
-/// Answers for the names of endpoints; a gateway whose port for that is taken works without names.
+/// Serves DNS for the endpoints' names. If the DNS port is taken, the gateway runs without names.
 async fn answer_for_names(
     layout: &Layout,
     config: &Config,
@@ -262,7 +262,7 @@ fn follow_metrics(metrics: &Arc<Metrics>, histories: &[(GatewayRegion, Arc<Metri
 
 /// The services and the relays of some regions.
 pub(crate) struct Gateway {
-    /// For the door's switch.
+    /// The backends to which the front door routes requests.
     pub(crate) backends: Backends,
     /// Where it is reached, for commands on this host.
     pub(crate) running: Running,

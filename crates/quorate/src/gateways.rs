@@ -1,4 +1,4 @@
-//! Where gateways serve the API, as they tell the catalog: so that clients on any host of the region find one.
+//! Gateways register their API addresses in the catalog, so that clients on any host of the region find one.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use quorate_control::{Catalog, Record, Txn};
 use quorate_installation::tls::TlsOffer;
 use quorate_region::PeerRole;
 
-/// Pause before the catalog is told again.
+/// The delay before retrying the registration.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// A gateway. Id in the catalog: its name.
@@ -30,7 +30,7 @@ impl Record for GatewayRecord {
     const VERSION: u32 = 1;
 }
 
-/// Tells the catalog where this gateway serves, until it is told.
+/// Registers this gateway's address in the catalog, retrying until it succeeds.
 pub(crate) async fn register(catalog: Catalog, role: PeerRole, api: SocketAddr, tls: TlsOffer) {
     let PeerRole::Gateway(name) = role else {
         return;

@@ -103,7 +103,7 @@ fn lacks(layout: &Layout, config: &Config) -> String {
     }
 }
 
-/// The words that run this program from the user's shell.
+/// The command that runs this program from the user's shell.
 fn program() -> String {
     let paths = std::env::var_os("PATH").unwrap_or_default();
     let on_path =

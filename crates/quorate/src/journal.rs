@@ -1,4 +1,4 @@
-//! A gateway's lines about deaths and failovers. Under systemd they go to the journal.
+//! A gateway's log lines about node failures and failovers. Under systemd they go to the journal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -16,7 +16,7 @@ use quorate_installation::reach::GatewayRegion;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::{Instance, reported_name};
 
-/// How much of a log's end is looked at for its last lines.
+/// The most bytes read from a log's end to find its last lines.
 const TAIL_BYTES_MAX: u64 = 4 << 20;
 
 /// The logs on this host of a node or a resource, each with a name; those of all nodes without `of`.
@@ -59,7 +59,7 @@ pub(crate) async fn find(
             for node in members.filter(|node| zone.is_none_or(|zone| *zone == node.zone())) {
                 let members = layout.node(node).join("members");
                 let folder = members.join(&stored.record.resource_id);
-                // PostgreSQL has one log, which the node's name tells.
+                // PostgreSQL has only one log, so the node's name identifies it.
                 let name = |name: &str| name.trim_end_matches(" postgres").to_owned();
                 let its = engine_logs(node, &folder);
                 logs.extend(its.map(|(told, path)| (name(&told), path)));

@@ -55,7 +55,8 @@ use nix::sys::stat::{Mode, umask};
 static MEMORY: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    // Only the owner may read the files that this process and its engines make. Folders that others pass through say so.
+    // Only the owner may read the files that this process and its engines make. Folders that others must traverse get an explicit
+    // mode.
     umask(Mode::from_bits_truncate(0o077));
     if let Err(error) = open_files::raise_limit() {
         eprintln!("quorate: the limit on open files stays as it is: {error}");

@@ -21,7 +21,8 @@ use crate::agents::AgentParts;
 use crate::notifications::Events;
 use crate::topics::Topics;
 
-/// Has a node send its samples. A voter also keeps a copy of the history, whose upkeep is returned: that depends on the date.
+/// Starts sending a node's metric samples. A voter also stores a copy of the history. Its maintenance task is returned, because
+/// that depends on the wall clock.
 pub(crate) fn of_node(
     parts: &AgentParts<'_>,
     router: &mut Router,
@@ -50,7 +51,7 @@ pub(crate) fn of_node(
     })
 }
 
-/// A gateway's way to a region's history, with the tasks that feed it.
+/// A gateway's client for a region's metric history, with the tasks that feed it.
 pub(crate) fn history_of(region: &GatewayRegion, config: &Config) -> Arc<MetricHistory> {
     let recorder = Recorder::new(config.scaling_minute_s);
     tokio::spawn(record_status(

@@ -1,4 +1,4 @@
-//! A node's answers to linked regions about databases, backups and permissions.
+//! A node's RPC handlers for linked regions: databases, backups and permissions.
 
 use quorate_control::Links;
 use quorate_rds::regions::Reception;

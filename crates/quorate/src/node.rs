@@ -40,7 +40,7 @@ use crate::old_data::encrypt_old_data;
 use crate::older_disk::check_disk;
 use crate::shutdown::NodeStop;
 
-/// Under this key a node's session tells the generation of its token, as four bytes.
+/// Under this key a node's session reports the generation of its token, as four bytes.
 pub(crate) const GENERATION_KEY: &str = "generation";
 
 /// Pause before the catalog is tried again at the start.
@@ -51,14 +51,14 @@ pub(crate) struct Own {
     pub(crate) identity: Identity,
     pub(crate) info: NodeInfo,
     voters: Vec<Voter>,
-    /// Seals its stores.
+    /// Encrypts the node's stores.
     pub(crate) cipher: Cipher,
     data_key: quorate_cipher::Key,
     pub(crate) caller: Arc<Caller>,
 }
 
 impl Own {
-    /// Whose resources the region's are.
+    /// The owner of the region's resources.
     pub(crate) fn owner(&self, config: &Config) -> ResourceOwner {
         ResourceOwner {
             region: self.info.id.zone().region(),
@@ -119,7 +119,7 @@ impl Own {
             unlock_tables(&folder, &self.data_key)?;
             Ok(PartitionHost::open(host(folder), catalog.clone(), self.caller.clone()).await?)
         };
-        // A locked folder would hide its note of damage.
+        // A locked folder would hide its damage marker.
         unlock_tables(&folder.join(Store::Tables.name()), &self.data_key)?;
         Store::Tables.open(folder, open).await
     }
@@ -165,7 +165,7 @@ impl Own {
         Store::Catalog.open(folder, open).await.map(Some)
     }
 
-    /// The way to the catalog: this node's replica, which others then reach too, or the voters.
+    /// The catalog client. It uses this node's replica, which it also exposes to other nodes, or else the voters.
     fn catalog(&self, replica: Option<&Arc<Replica>>, router: &mut Router) -> Catalog {
         match replica {
             Some(replica) => {
@@ -275,7 +275,7 @@ async fn shut_down(mut tasks: JoinSet<()>, replica: Option<&Arc<Replica>>, own: 
     }
 }
 
-/// Does the node's work. If a scrub finds damage, stops it in order and fails, so that the node is started again.
+/// Does the node's work. If a scrub finds damage, stops it cleanly and fails, so that the node is started again.
 async fn work_until_damage(
     work: impl Future<Output = anyhow::Result<()>>,
     damage: impl Future<Output = std::io::Result<String>>,
@@ -291,7 +291,7 @@ async fn work_until_damage(
     bail!("this node restarts to refill a damaged copy: {why}")
 }
 
-/// Starts what keeps a node a part of its region: its session, its time, its reports, and the catalog's backup.
+/// Spawns the node's maintenance tasks: its session, clock checks, reports, and the catalog's backup.
 fn spawn_upkeep(
     parts: &AgentParts<'_>,
     replica: Option<&Arc<Replica>>,
@@ -364,7 +364,7 @@ fn spawn_upkeep(
     tasks
 }
 
-/// Holds work back that depends on the date, until the node has compared its clock.
+/// Delays work that depends on the wall clock until the node has compared its clock.
 fn after<F: Future<Output = ()>>(
     has_time: &CancellationToken,
     work: F,
@@ -376,7 +376,7 @@ fn after<F: Future<Output = ()>>(
     }
 }
 
-/// Runs the controllers until the region stops: engines that end then do so everywhere, and nobody is to take over.
+/// Runs the controllers until the region stops. Engines then stop on all nodes, which must not trigger failovers.
 fn decide(
     parts: &AgentParts<'_>,
     replica: &Arc<Replica>,
@@ -414,7 +414,7 @@ fn keep_session(own: &Own, lease: Lease, view: View) -> impl Future<Output = ()>
     async move { lease.keep(id, voters, caller, view).await }
 }
 
-/// Waits until one of the node's logs takes nothing more, and says which and why.
+/// Waits until one of the node's logs stops accepting writes, and returns which and why.
 async fn stopped_log(
     replica: Option<&Arc<Replica>>,
     segments: &SegmentHost,
@@ -436,7 +436,7 @@ async fn broken(replica: Option<&Arc<Replica>>) -> String {
     }
 }
 
-/// Takes part in the catalog, if this node votes, and tells it that this node is there; until it is told.
+/// Joins the catalog's Raft group if this node votes, and registers the node. Retries until it succeeds.
 async fn join_region(
     replica: Option<&Arc<Replica>>,
     catalog: &Catalog,
@@ -451,7 +451,7 @@ async fn join_region(
     Ok(())
 }
 
-/// Tells the catalog that this node is there; until it is told.
+/// Registers this node in the catalog, retrying until it succeeds.
 async fn register(catalog: &Catalog, info: &NodeInfo, refuses_encrypted: bool) {
     let record = NodeRecord {
         reads_sealed: true,

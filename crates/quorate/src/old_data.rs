@@ -1,4 +1,4 @@
-//! Seals what an older release left in a node's stores, while the node serves.
+//! Encrypts the plaintext data that an older release left in a node's stores, while the node serves.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use quorate_volume::SegmentHost;
 const SUBJECT: &str = "unsealed data";
 const RETRY_AFTER: Duration = Duration::from_secs(300);
 
-/// Returns once all is sealed. Until then the node's session carries a warning.
+/// Returns once all data is encrypted. Until then the node's session carries a warning.
 pub(crate) async fn encrypt_old_data(node: PathBuf, segments: Arc<SegmentHost>, lease: Lease) {
     loop {
         let databases = OldValues::below(&node);

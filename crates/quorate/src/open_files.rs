@@ -1,8 +1,8 @@
-//! How many files and connections a process may have open, and who gets them.
+//! The process's file descriptor limit, and how it is divided.
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
-/// What a process asks for: more than the usual 1,024, which two pools of connections use up.
+/// The file descriptor limit to request. Two connection pools exhaust the usual 1,024.
 const WANTED: u64 = 65_536;
 /// The open files reserved for a gateway's API, for calls to nodes, for its proxies' pools and for itself.
 const KEPT: u64 = 6_000;
@@ -17,17 +17,17 @@ pub(crate) fn raise_limit() -> nix::Result<()> {
     Ok(())
 }
 
-/// How many connections a gateway takes, so that neither side uses up the files of the other.
+/// A gateway's connection limits, so that the API and the relays cannot exhaust each other's file descriptors.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct ConnectionsMax {
-    /// Of the API.
+    /// The most API connections.
     pub(crate) api: usize,
-    /// Files for the connections to endpoints.
+    /// File descriptors for connections to endpoints.
     pub(crate) relay_files: usize,
 }
 
 impl ConnectionsMax {
-    /// As many as this process has files for; no more than `api` for the API.
+    /// Derives the limits from this process's file descriptor limit, with at most `api` for the API.
     pub(crate) fn find(api: usize) -> nix::Result<ConnectionsMax> {
         let (files, _) = getrlimit(Resource::RLIMIT_NOFILE)?;
         Ok(ConnectionsMax::share(files, api))

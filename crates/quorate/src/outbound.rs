@@ -164,7 +164,7 @@ fn destinations(view: &View) -> Result<Vec<KinesisDestination>, CatalogError> {
         .collect())
 }
 
-/// Adds them above a gateway's other services, and returns a client for each region.
+/// Adds stacks, delivery and tagging on top of a gateway's other services, and returns a client for each region.
 pub(crate) fn add_services(
     services: &mut Vec<Arc<dyn Service>>,
     regions: &[(GatewayRegion, Arc<MetricHistory>)],

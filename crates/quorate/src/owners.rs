@@ -15,7 +15,7 @@ use quorate_wire::access::{Need, Needs, Owners, unavailable};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::service::{Call, Service};
 
-/// A [`Need`] with a lookup; the answer is the needs that replace it.
+/// The RPC that resolves a [`Need`] with a lookup into the needs that replace it.
 const COMPLETE: &str = "access.complete";
 const ABSENT_KEYS_MAX: usize = 10_000;
 
@@ -121,7 +121,7 @@ impl Owners for LinkedOwners {
     }
 }
 
-/// The needs of reading a secret, for a caller who hands it to a DB proxy.
+/// The permissions needed to read a secret, for a caller who hands it to a DB proxy.
 async fn secret_needs(
     catalog: &Catalog,
     region: &RegionName,

@@ -10,13 +10,13 @@ use nix::errno::Errno;
 use nix::unistd::{getpid, getsid, setsid};
 
 const AUTOGROUP: &str = "/proc/self/autogroup";
-/// As of `nice`, for the whole session. Engines have sessions of their own, which this does not reach.
+/// The `nice` value for the whole session. Engines have sessions of their own, which this does not reach.
 const NICE: &str = "-10";
 
-/// Gives this process a session of its own, with a greater share where it has the rights.
+/// Gives this process a session of its own, with a greater CPU share if it has the privileges.
 pub(crate) fn claim_share() {
     match setsid() {
-        // It was started as a leader: by a service manager, which has given it a session or a control group.
+        // The process was started as a group leader by a service manager, which has given it a session or a control group.
         Ok(_) | Err(Errno::EPERM) => {}
         Err(error) => {
             tracing::warn!(%error, "the node has no session of its own: it shares CPU time with its parent's session")
@@ -25,7 +25,7 @@ pub(crate) fn claim_share() {
     raise_session();
 }
 
-/// The same for a gateway, but only if its session is its own: one in a terminal has to stay there.
+/// Raises a gateway's CPU share, but only if its session is its own: one in a terminal has to stay there.
 pub(crate) fn claim_share_as_service() {
     if getsid(None) == Ok(getpid()) {
         raise_session();
@@ -33,7 +33,7 @@ pub(crate) fn claim_share_as_service() {
 }
 
 fn raise_session() {
-    // Only root may, and not every kernel has it.
+    // This needs root, and a kernel with autogroups.
     if let Err(error) = fs::write(AUTOGROUP, NICE) {
         tracing::debug!(%error, "the node has an equal share of the processors");
     }

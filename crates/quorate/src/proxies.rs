@@ -25,7 +25,7 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::{TlsAcceptor, TlsConnector, rustls};
 use tokio_util::sync::CancellationToken;
 
-/// The most that a node signs for. Further endpoints are verified by their DNS names only.
+/// The most names in a certificate that a node signs. Further endpoints are verified by their DNS names only.
 const NAMES_MAX: usize = 256;
 
 struct AllProxies(BTreeMap<RegionName, Arc<Proxies>>);

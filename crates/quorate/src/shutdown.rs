@@ -1,19 +1,19 @@
-//! When to stop: a signal, or the word or the end of the process that started this one.
+//! Shutdown triggers: a signal, a message from the parent process, or its exit.
 
 use std::io::Read;
 
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
-/// What a node's parent says when all nodes stop, before it closes the pipe.
+/// The message that a node's parent sends when all nodes stop, before it closes the pipe.
 pub(crate) const STOP_ENGINES: &[u8] = b"stop engines\n";
 
-/// What a node is to stop.
+/// The cancellation tokens for the two stages of a node's shutdown.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct NodeStop {
-    /// Engines.
+    /// Stops the engines.
     pub(crate) engines: CancellationToken,
-    /// Everything: what the engines of other nodes need while they stop is among it.
+    /// Stops everything, including the services that other nodes' engines need while they shut down.
     pub(crate) all: CancellationToken,
 }
 
@@ -48,13 +48,13 @@ pub(crate) fn on_signals() -> anyhow::Result<CancellationToken> {
     Ok(token)
 }
 
-/// When a region stops: by a signal, or, if it is there for another process alone, with that.
+/// A region's shutdown token: cancelled by a signal or, for a temporary region, when its parent exits.
 pub(crate) fn of_region(is_passing: bool) -> anyhow::Result<CancellationToken> {
     let stop = on_signals()?;
     if is_passing {
         let ended = stop.clone();
         std::thread::spawn(move || {
-            // It says nothing: whatever comes, or an error, is the end.
+            // The parent sends nothing, so any result of the read means shutdown.
             let _ = std::io::stdin().lock().read(&mut [0; 1]);
             ended.cancel();
         });
@@ -62,7 +62,7 @@ pub(crate) fn of_region(is_passing: bool) -> anyhow::Result<CancellationToken> {
     Ok(stop)
 }
 
-/// When a node stops: by a signal, or, with a parent, by what comes through standard input.
+/// A node's shutdown tokens: cancelled by a signal, or by its parent through standard input.
 pub(crate) fn of_node(has_parent: bool) -> anyhow::Result<NodeStop> {
     let stop = NodeStop::default();
     let signalled = on_signals()?;
@@ -77,7 +77,7 @@ pub(crate) fn of_node(has_parent: bool) -> anyhow::Result<NodeStop> {
     Ok(stop)
 }
 
-/// The first word stops engines; the end of standard input, when `quorate up` is gone, stops everything.
+/// The first message stops engines; the end of standard input, when `quorate up` is gone, stops everything.
 fn with_parent(stop: &NodeStop) {
     let stop = stop.clone();
     // A thread of its own: a runtime does not end while one of its threads reads.

@@ -1,4 +1,4 @@
-//! What is asked, one function each, and what must be answered. A panic names what was not.
+//! The calls and their expected answers, one function each. A panic names the answer that differs.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};

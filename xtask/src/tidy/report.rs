@@ -1,4 +1,4 @@
-//! What the checks found.
+//! The checks' findings.
 
 use std::fmt;
 

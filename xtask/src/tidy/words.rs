@@ -12,7 +12,7 @@ const WORDS: [&str; 3] = [
 /// Found anywhere in Rust.
 const PARTS: [&str; 2] = [concat!("todo", "!("), concat!("#[ig", "nore")];
 
-/// Looks through every file of code; prose may speak of the words.
+/// Scans every file of code; prose may speak of the words.
 pub(crate) fn check(tree: &Tree, report: &mut Report) {
     for file in tree.files().iter().filter(|file| !file.has_ending(".md")) {
         for (number, line) in file.text.lines().enumerate() {

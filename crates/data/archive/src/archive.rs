@@ -1,4 +1,5 @@
-//! The archive: where its objects lie, and how a name is claimed.
+//! The archive: where objects are stored, and how a writer claims a name. An object is a data file plus a description (its
+//! metadata file).
 //!
 //! ```text
 //! PREFIX/
@@ -7,8 +8,8 @@
 //! ```
 //!
 //! Invariants:
-//! - A description is written only after the bytes that it names are durable. It is replaced only to seal the same content.
-//! - It goes, durably, before its bytes do.
+//! - A description is written only after the bytes that it names are durable. It is replaced only to encrypt the same content.
+//! - The description is durably deleted before the bytes are.
 //! - So bytes without a description are what a crash left; nothing lists or reads them.
 
 use std::fmt;
@@ -36,7 +37,7 @@ use crate::{
     ArchiveConfig, ArchiveError, BucketServer, Keys, ObjectInfo, ObjectName, Owner, S3Config,
 };
 
-/// What stands after the name in a description's key.
+/// Suffix of the key of an object's metadata file.
 pub(crate) const META_SUFFIX: &str = ".meta";
 const DATA_SUFFIX: &str = ".data";
 
@@ -53,9 +54,9 @@ struct Inner {
     store: Box<dyn ObjectStore>,
     folder: Option<Folder>,
     prefix: String,
-    /// The place in words, for errors and logs.
+    /// The archive's location, for errors and logs.
     place: String,
-    /// Set once a device failed under a write: what its cache holds is unknown from then on.
+    /// Set after a write hit a device error: the state of the page cache is unknown from then on.
     is_poisoned: AtomicBool,
     /// Why the last check found that objects cannot be read back.
     flaw: Mutex<Option<String>>,
@@ -68,7 +69,7 @@ impl fmt::Debug for Archive {
     }
 }
 
-/// The place in words: the folder, or the bucket and its server.
+/// The archive's location: the folder, or the bucket and its server.
 impl fmt::Display for Archive {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.inner.place)
@@ -76,13 +77,13 @@ impl fmt::Display for Archive {
 }
 
 impl Archive {
-    /// Opens a folder, which is made when it is missing, or a bucket, which is not asked yet.
+    /// Opens a folder, creating it if missing, or a bucket, without contacting the server.
     ///
     /// Reads the credentials for S3, and makes ring this process's cryptography for TLS when none is set.
     ///
     /// # Errors
-    /// [`ArchiveError::BadConfig`]; [`ArchiveError::Refused`] without credentials or without the right to write to the
-    /// folder; [`ArchiveError::Io`].
+    /// [`ArchiveError::BadConfig`]; [`ArchiveError::Refused`] without credentials or without permission to write to the folder;
+    /// [`ArchiveError::Io`].
     pub fn open(config: &ArchiveConfig) -> Result<Archive, ArchiveError> {
         Archive::open_with(config, Folder::open)
     }
@@ -130,8 +131,8 @@ impl Archive {
         })
     }
 
-    /// Size and checksum of an object, as its description says. An object that is answered for survives a crash, also one
-    /// whose writer died before it was told so.
+    /// Returns an object's size and checksum from its metadata. A reported object is durable, even if its writer died before the
+    /// acknowledgement.
     ///
     /// # Errors
     /// [`ArchiveError::NotFound`], [`ArchiveError::Corrupt`], or why the archive could not be asked.
@@ -186,7 +187,7 @@ impl Archive {
         Key::from(format!("{prefix}{name}{DATA_SUFFIX}/{id}"))
     }
 
-    /// What is being done, in words.
+    /// Describes an operation for error messages.
     pub(crate) fn doing(&self, what: &str, name: &ObjectName) -> String {
         format!("{what} the object `{name}` ({})", self.inner.place)
     }
@@ -264,7 +265,7 @@ impl Archive {
         })
     }
 
-    /// Removes bytes that no description names. A failure costs space, not truth: it is logged.
+    /// Deletes data that no metadata file refers to. A failure only leaks space, so it is logged.
     pub(crate) async fn discard(&self, name: &ObjectName, data: &Key) {
         match self.store().delete(data).await {
             Err(error) if !is_not_found(&error) => {
@@ -308,7 +309,7 @@ impl Archive {
         Ok(())
     }
 
-    /// The error of a write; one of the device closes the archive for writes.
+    /// Converts a write error. A device error makes the archive read-only.
     pub(crate) fn failed_write(
         &self,
         what: &str,
@@ -326,7 +327,7 @@ impl Archive {
         }
     }
 
-    /// Passes a result of the folder on; an error of the device closes the archive for writes.
+    /// Returns the result of a folder operation. A device error makes the archive read-only.
     pub(crate) fn checked<T>(&self, result: Result<T, ArchiveError>) -> Result<T, ArchiveError> {
         result.inspect_err(|error| self.poison_if_device(error))
     }
@@ -362,7 +363,7 @@ pub(crate) fn open_bucket(config: &S3Config) -> Result<AmazonS3Builder, ArchiveE
 }
 
 pub(crate) fn unsigned_bucket(config: &S3Config) -> AmazonS3Builder {
-    // Fails only when the process has chosen already, which is as good.
+    // Fails only if a crypto provider is already installed, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let retry = RetryConfig {
         max_retries: RETRIES_MAX,
@@ -382,7 +383,7 @@ pub(crate) fn unsigned_bucket(config: &S3Config) -> AmazonS3Builder {
         .with_region(&config.region)
         .with_client_options(client)
         .with_retry(retry)
-        // One object is removed at a time, and not every server has the request for many.
+        // One object is removed at a time, and not every server has bulk delete.
         .with_disable_bulk_delete(true);
     if config.object_lock {
         builder = builder.with_checksum_algorithm(Checksum::SHA256);

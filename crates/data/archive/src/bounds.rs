@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// Bytes of one part of an upload and of one read of a download. S3 wants 5 MiB at least.
 pub const PART_BYTES: usize = 8 << 20;
-/// Parts that are on their way at once; these and one more are what a transfer holds in memory.
+/// Maximum parts in flight. A transfer holds these and one more in memory.
 pub const PARTS_IN_FLIGHT_MAX: usize = 4;
 /// Bytes of an object: an upload to S3 has 10,000 parts at most, and this crate's parts have one size.
 pub const OBJECT_BYTES_MAX: u64 = 10_000 * PART_BYTES as u64;
@@ -19,20 +19,20 @@ pub(crate) const SEGMENT_BYTES_MAX: usize = 128;
 pub(crate) const PREFIX_BYTES_MAX: usize = 256;
 /// Bytes of a description; a longer one is damaged.
 pub(crate) const DESCRIPTION_BYTES_MAX: u64 = 4096;
-/// Objects that one list gives.
+/// Maximum objects in one listing.
 pub(crate) const LISTED_MAX: usize = 100_000;
 
-/// Times that S3 is asked again after a failure that may pass.
+/// Maximum retries of an S3 request after a transient failure.
 pub(crate) const RETRIES_MAX: usize = 5;
-/// How long after a request's start it may still be asked again: it may take `REQUEST_TIMEOUT` each time.
+/// Time after a request's start during which it may be retried. Each attempt may take `REQUEST_TIMEOUT`.
 pub(crate) const RETRY_FOR: Duration = Duration::from_secs(600);
-/// First pause between two tries; the pauses double.
+/// Initial retry backoff, which doubles with each attempt.
 pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// Longest pause between two tries.
+/// Maximum retry backoff.
 pub(crate) const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);
-/// How long a connection to S3 may take.
+/// Timeout for connecting to S3.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long one request may take, with its part.
+/// Timeout of one request, including its body.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
-/// Times that a name is claimed when S3 answers that another claim was under way.
+/// Maximum attempts to claim a name while S3 reports a conflicting write.
 pub(crate) const CLAIMS_MAX: usize = 3;

@@ -35,7 +35,7 @@ pub fn is_bucket_name(text: &str) -> bool {
 /// One bucket.
 pub struct Bucket {
     store: Box<dyn ObjectStore>,
-    /// The same store, unless that is a folder.
+    /// The store as an S3 client; none for a folder.
     server: Option<AmazonS3>,
     name: String,
 }
@@ -46,7 +46,7 @@ pub struct BucketServer {
     pub endpoint: String,
     /// The region that requests are signed for.
     pub region: String,
-    /// The key that it takes.
+    /// The access key for this server.
     pub key: Credentials,
 }
 
@@ -107,14 +107,14 @@ impl Archive {
         upload.finish().await.map(drop).map_err(failed)
     }
 
-    /// Has users' buckets be those of this server.
+    /// Sets the server that hosts users' buckets.
     #[must_use]
     pub fn with_buckets_at(mut self, server: Option<BucketServer>) -> Archive {
         self.bucket_server = server.map(Arc::new);
         self
     }
 
-    /// The bucket of that name. A server is not asked yet.
+    /// Opens the named bucket without contacting the server.
     ///
     /// # Errors
     /// [`ArchiveError::NoBucket`]; else as [`Archive::open`].
@@ -188,7 +188,7 @@ impl Bucket {
         Ok(keys)
     }
 
-    /// A copy of an object in a file of `scratch` that has no name.
+    /// Downloads an object into an unnamed temporary file in `scratch`.
     ///
     /// # Errors
     /// Why the bucket or the folder could not be used.

@@ -1,11 +1,11 @@
-//! Tries whether a bucket can give back what it is given, before a backup depends on it.
+//! Checks that a bucket can read back written data, before a backup depends on it.
 
 use object_store::path::Path as Key;
 use object_store::{ObjectStoreExt, PutPayload};
 
 use crate::{Archive, ArchiveError};
 
-/// Where the probes lie. No description names them, so they are no objects.
+/// Folder of the probe keys. They have no metadata files, so they do not count as objects.
 const FOLDER: &str = "check";
 const PROBE: &[u8] = b"Quorate checks that this bucket works, and then removes this key.";
 

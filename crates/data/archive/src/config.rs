@@ -21,7 +21,7 @@ pub enum ArchiveConfig {
     S3(S3Config),
 }
 
-/// What the table may hold, so that a refusal can name both.
+/// The raw configuration table. It accepts both locations, so that an error can name both.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Places {
@@ -59,7 +59,7 @@ pub struct S3Config {
     /// Lets `endpoint` be an `http` URL.
     #[serde(default)]
     pub allow_http: bool,
-    /// What stands before every key, in the form of an object's name.
+    /// Prefix of every key, in the form of an object name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prefix: Option<ObjectName>,
     /// A file in the form of AWS's `~/.aws/credentials`, whose `[default]` section is read. Without one,
@@ -128,7 +128,7 @@ fn decide_path_refusal(what: &str, path: &Path) -> Option<String> {
     (!path.is_absolute()).then(|| format!("{what}: `{}` is not absolute", path.display()))
 }
 
-/// Says nothing of the URL itself once it holds a password.
+/// Returns why an endpoint URL is invalid. The message omits a URL that contains a password.
 fn decide_endpoint_refusal(endpoint: &str, allow_http: bool) -> Option<String> {
     let Ok(url) = endpoint.parse::<Url>() else {
         return Some(String::from("endpoint: not a valid URL"));

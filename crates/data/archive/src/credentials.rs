@@ -95,7 +95,7 @@ pub(crate) fn sign_with(
 /// A file that is read for each request, so that its owner can renew the key.
 struct CredentialsFile {
     path: PathBuf,
-    /// Serves while the file is being replaced.
+    /// The last key read, used while the file is being replaced.
     last: Mutex<Arc<AwsCredential>>,
 }
 

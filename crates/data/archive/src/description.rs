@@ -4,8 +4,8 @@
 //! {"format":"quorate-archive-object","version":1,"data":"5f…","size_bytes":12,"sha256":"ab…","crc32":123}
 //! ```
 //!
-//! `data` names the file of bytes in `NAME.data/`; `crc32` is over the other values, so that a damaged
-//! description is told from damaged bytes. Version 2 describes a sealed object, and adds `key` and `replaces`.
+//! `data` names the file of bytes in `NAME.data/`; `crc32` is over the other values, so that a damaged description is told from
+//! damaged bytes. Version 2 describes an encrypted object, and adds `key` and `replaces`.
 
 use rand::TryRngCore;
 use rand::rngs::OsRng;
@@ -18,16 +18,16 @@ const FORMAT: &str = "quorate-archive-object";
 const VERSION: u32 = 1;
 const ENCRYPTED_VERSION: u32 = 2;
 
-/// What `NAME.meta` says.
+/// An object's metadata, stored in `NAME.meta`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Description {
-    /// Where the bytes lie.
+    /// The id of the data file.
     pub(crate) data: DataId,
-    /// What the bytes are.
+    /// The data's size and checksum.
     pub(crate) info: ObjectInfo,
-    /// The id of the key that seals them.
+    /// The id of the encryption key.
     pub(crate) key: Option<String>,
-    /// The unsealed bytes that it had before, which a crash may have left.
+    /// The earlier, unencrypted data file, which a crash may have left behind.
     pub(crate) replaces: Option<DataId>,
 }
 

@@ -1,5 +1,5 @@
-//! Sealed objects. Their bytes are sealed in chunks, so that a part can be read alone, and their description names the key.
-//! Size and checksum are always those of the plain bytes.
+//! Encrypted objects. Data is encrypted in chunks, so that a range can be read alone, and the metadata names the key. Size and
+//! checksum always refer to the plaintext.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -18,22 +18,22 @@ use crate::{Archive, ArchiveError, ObjectName};
 const CHUNK_BYTES: usize = 64 << 10;
 const CHUNK: u64 = CHUNK_BYTES as u64;
 
-/// The keys of an archive.
+/// Provides an archive's encryption keys.
 pub trait Keys: Send + Sync {
-    /// The key for a new object; none if it is stored as it is.
+    /// The key for a new object; none if it is stored unencrypted.
     ///
     /// # Errors
-    /// Why that is not known. The object is then not stored.
+    /// When the key cannot be determined. The object is then not stored.
     fn for_object(&self, name: &ObjectName) -> Result<Option<Key>, String>;
 
-    /// The keys that may have sealed an object.
+    /// The keys that may have encrypted an object.
     ///
     /// # Errors
-    /// Why they are not known.
+    /// When the keys are unavailable.
     fn all(&self) -> Result<Vec<Key>, String>;
 }
 
-/// The first key seals every object.
+/// The first key encrypts every object.
 impl Keys for Vec<Key> {
     fn for_object(&self, _: &ObjectName) -> Result<Option<Key>, String> {
         Ok(self.first().cloned())
@@ -44,7 +44,7 @@ impl Keys for Vec<Key> {
     }
 }
 
-/// The room that so many bytes from an object's start take.
+/// The stored size of this many plaintext bytes from an object's start.
 pub(crate) fn stored_bytes(plain_bytes: u64, is_encrypted: bool) -> u64 {
     plain_bytes
         + if is_encrypted {
@@ -54,7 +54,7 @@ pub(crate) fn stored_bytes(plain_bytes: u64, is_encrypted: bool) -> u64 {
         }
 }
 
-/// Seals the part that begins at `at`, the start of a chunk.
+/// Encrypts the part that begins at `at`, the start of a chunk.
 pub(crate) fn encrypt_part(cipher: &Cipher, at: u64, part: &[u8]) -> Bytes {
     let mut out = Vec::with_capacity(stored_bytes(part.len() as u64, true) as usize);
     for (number, chunk) in (at / CHUNK..).zip(part.chunks(CHUNK_BYTES)) {
@@ -74,7 +74,7 @@ fn open_part(cipher: &Cipher, at: u64, stored: &[u8]) -> Option<Bytes> {
 }
 
 impl Archive {
-    /// A handle that seals and opens objects with these keys.
+    /// A handle that encrypts and decrypts objects with these keys.
     #[must_use]
     pub fn with_keys(mut self, keys: impl Keys + 'static) -> Archive {
         self.keys = Arc::new(keys);
@@ -93,7 +93,7 @@ impl Archive {
         Ok(self.described(name).await?.key == self.key_for(to)?.map(|key| key.id()))
     }
 
-    /// Replaces an unsealed object by a sealed one. False if it was sealed already, or is another owner's.
+    /// Replaces an unencrypted object with an encrypted one. False if it is already encrypted, or has another owner.
     ///
     /// # Errors
     /// As [`Archive::fetch_file`] and [`Archive::store_file`]. The object stays readable whatever happens.
@@ -104,7 +104,7 @@ impl Archive {
             return Ok(false);
         }
         let is_replaced = old.key.is_none() && self.replace(name, &old, key).await?;
-        // Also after an attempt that ended between the two steps.
+        // Deletes the plaintext, even if an interrupted earlier attempt left it.
         if let Some(plain) = self.described(name).await?.replaces {
             self.sync_way(&self.description_key(name)).await?;
             match self.store().delete(&self.data_key(name, &plain)).await {
@@ -117,7 +117,7 @@ impl Archive {
         Ok(is_replaced)
     }
 
-    /// Stores the bytes sealed, and has the description name those. False if the object has changed meanwhile.
+    /// Stores the data encrypted, and points the metadata at it. False if the object has changed meanwhile.
     async fn replace(
         &self,
         name: &ObjectName,
@@ -137,7 +137,7 @@ impl Archive {
         self.upload(name, &data, &mut source).await?;
         let checked = async {
             self.sync_way(&data).await?;
-            // The only other copy is about to go.
+            // Verify first: the only other copy is about to be deleted.
             let mut written = self.read(name, &new).await?;
             while written.next().await?.is_some() {}
             Ok(self.description(name).await?.as_ref() == Some(old))
@@ -161,7 +161,7 @@ impl Archive {
             })
     }
 
-    /// Reads and opens a range of an object's plain bytes.
+    /// Reads and decrypts a range of an object, given in plaintext offsets.
     pub(crate) async fn read_range(
         &self,
         name: &ObjectName,

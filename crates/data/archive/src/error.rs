@@ -1,4 +1,4 @@
-//! What can go wrong with an object, and how the errors of `object_store` are told apart.
+//! Archive errors, and the classification of `object_store` errors.
 
 use std::error::Error;
 use std::io;
@@ -28,17 +28,17 @@ pub enum ArchiveError {
         /// The name that was wanted.
         name: ObjectName,
     },
-    /// What lies in the archive is not what was stored, or not what was expected.
+    /// The stored data is damaged, or differs from the expected content.
     #[error("the object `{name}` is damaged: expected {expected}, found {found}")]
     Corrupt {
         /// The object.
         name: ObjectName,
-        /// What should be there.
+        /// The expected value.
         expected: String,
-        /// What is there.
+        /// The actual value.
         found: String,
     },
-    /// The object is sealed with a key that this process lacks.
+    /// The object is encrypted with a key that this process lacks.
     #[error("the object `{name}` is encrypted, and needs the key of its archive")]
     NoKey {
         /// The object.
@@ -47,28 +47,28 @@ pub enum ArchiveError {
     /// The disk or the bucket is full.
     #[error("{doing}: no space is left: {detail}")]
     NoSpace {
-        /// What was being done.
+        /// The operation that failed.
         doing: String,
-        /// The words of the system or of S3.
+        /// The error message from the OS or S3.
         detail: String,
     },
     /// Permissions, credentials, or a bucket that is not there.
     #[error("{doing}: refused: {detail}")]
     Refused {
-        /// What was being done.
+        /// The operation that failed.
         doing: String,
-        /// The words of the system or of S3.
+        /// The error message from the OS or S3.
         detail: String,
     },
-    /// S3 does not answer, or answers with failures of its own. What a write did is unknown.
+    /// S3 does not respond, or returns server errors. The outcome of a write is unknown.
     #[error("{doing}: the archive cannot be reached: {detail}")]
     Unreachable {
-        /// What was being done.
+        /// The operation that failed.
         doing: String,
         /// The last failure.
         detail: String,
     },
-    /// A server takes objects, but cannot give them back.
+    /// The server accepts writes, but cannot read them back correctly.
     #[error("{place} cannot keep backups: {why}")]
     Unfit {
         /// The bucket and its server.
@@ -76,32 +76,32 @@ pub enum ArchiveError {
         /// The wrong answer that the server gave.
         why: String,
     },
-    /// A text that is no object's name.
+    /// An invalid object name.
     #[error("`{name}` is not a valid object name: {why}")]
     BadName {
         /// The text.
         name: String,
-        /// What is wrong with it.
+        /// Why the name is invalid.
         why: &'static str,
     },
     /// A configuration that cannot work.
     #[error("archive: {why}")]
     BadConfig {
-        /// What is wrong with it.
+        /// Why the configuration is invalid.
         why: String,
     },
     /// An object, or a list of objects, beyond the archive's bounds.
     #[error("{what} exceeds the archive's limit of {max}")]
     TooLarge {
-        /// What is too large.
+        /// The object or listing that exceeds the limit.
         what: String,
         /// The bound.
         max: u64,
     },
-    /// The operating system refused something, or S3 answered what nobody expects.
+    /// An OS error, or an unexpected response from S3.
     #[error("{doing}: {source}")]
     Io {
-        /// What was being done, with the path.
+        /// The operation that failed, with the path.
         doing: String,
         /// The error.
         source: io::Error,
@@ -109,7 +109,7 @@ pub enum ArchiveError {
 }
 
 impl ArchiveError {
-    /// Adds what was being done to an error of the operating system.
+    /// Wraps an OS error with the operation that failed.
     pub(crate) fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> ArchiveError {
         let doing = doing.into();
         move |source| match decide_kind(&source) {
@@ -125,10 +125,10 @@ impl ArchiveError {
         }
     }
 
-    /// Adds what was being done to an error of `object_store`.
+    /// Wraps an `object_store` error with the operation that failed.
     ///
-    /// "Not found" is [`ArchiveError::Refused`] here: who reads turns it into [`ArchiveError::NotFound`] before, and for
-    /// who writes it is the bucket that is not there.
+    /// "Not found" becomes [`ArchiveError::Refused`] here. Readers map it to [`ArchiveError::NotFound`] beforehand, and for a
+    /// writer it means a missing bucket.
     pub(crate) fn store(
         doing: impl Into<String>,
     ) -> impl FnOnce(object_store::Error) -> ArchiveError {
@@ -170,8 +170,8 @@ enum Kind {
     Other,
 }
 
-/// Sorts an error by what stands in its chain, outermost first; S3's answers are told by their words, because
-/// `object_store` keeps the type that holds the status to itself.
+/// Classifies an error by its source chain, outermost first. S3 responses are matched by text, because `object_store` keeps the
+/// status type private.
 fn decide_kind(error: &(dyn Error + 'static)) -> Kind {
     for link in chain(error) {
         if let Some(

@@ -1,4 +1,4 @@
-//! Fetching: in parts to a temporary neighbour, checked, synced, renamed.
+//! Downloads: written in parts to a temporary file beside the target, then verified, fsynced and renamed.
 
 use std::io::Write;
 use std::path::Path;
@@ -21,11 +21,11 @@ use crate::summing::Summing;
 use crate::{Archive, ArchiveError, ObjectInfo, ObjectName};
 
 impl Archive {
-    /// Fetches an object to a file, which is there whole, checked and durable, or not at all.
+    /// Downloads an object to a file atomically. The file is verified and durable.
     ///
-    /// The file belongs to this process and is for its owner alone (mode 0600); one that was there is replaced. The
-    /// temporary neighbour (`.quorate-fetch-…`) goes with every failure but a crash; its folder's owner clears that.
-    /// With `expected`, an object of another size or sum is refused before a byte is fetched.
+    /// The file belongs to this process and is for its owner alone (mode 0600); one that was there is replaced. The temporary
+    /// file (`.quorate-fetch-…`) is removed after every failure but a crash; its folder's owner clears that. With `expected`, an
+    /// object of another size or sum is refused before a byte is fetched.
     ///
     /// # Errors
     /// [`ArchiveError::NotFound`]; [`ArchiveError::Corrupt`]; [`ArchiveError::NoSpace`]; or why the archive or the file
@@ -150,7 +150,7 @@ impl Archive {
         })
     }
 
-    /// Sees that the bytes are there, and no more and no fewer than described.
+    /// Checks that the data exists and has the size in its metadata.
     pub(crate) async fn check_data(
         &self,
         name: &ObjectName,
@@ -173,7 +173,7 @@ impl Archive {
         Ok(())
     }
 
-    /// Bytes that are not there: the object was removed meanwhile, or it is damaged.
+    /// The error for missing data: the object was deleted concurrently, or is corrupt.
     pub(crate) async fn missing_data(
         &self,
         name: &ObjectName,
@@ -214,7 +214,7 @@ impl Archive {
 
 type Parts = BoxStream<'static, Result<Bytes, ArchiveError>>;
 
-/// An object's bytes, part by part and in order. The end is an end only if they are those that it describes.
+/// Streams an object's parts in order. Reports the end only if the data matches the object's metadata.
 pub(crate) struct CheckedParts {
     name: ObjectName,
     description: Description,

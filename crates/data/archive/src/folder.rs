@@ -39,7 +39,7 @@ impl Folder {
         &self.root
     }
 
-    /// Makes all entries of folders durable on the way from the root to the file with this key.
+    /// Fsyncs each folder on the path from the root to the file with this key.
     pub(crate) async fn sync_way(&self, key: &str) -> Result<(), ArchiveError> {
         let root = self.root.clone();
         let file = self.root.join(key);
@@ -88,7 +88,7 @@ fn is_taken(error: &io::Error) -> bool {
     )
 }
 
-/// Makes a folder and those above it that are missing, each durable in its own.
+/// Creates a folder and its missing ancestors, and fsyncs the parent of each.
 fn make_whole(folder: &Path) -> io::Result<()> {
     if folder.is_dir() {
         return Ok(());

@@ -1,4 +1,4 @@
-//! What is known of an object besides its name: its size and its checksum.
+//! An object's size and checksum.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,8 +1,8 @@
 //! Named immutable objects in a local folder or an S3 bucket.
 //!
-//! Owns how an object lies there: its bytes, the description beside them, and the order of steps after which an
-//! acknowledged object survives a crash. Objects of any size go from file to file, in parts; small ones may come from memory.
-//! Must not know what an object is (a snapshot, a backup), who may read it, or when it may go.
+//! Owns how an object is laid out: its bytes, the description beside them, and the order of steps after which an acknowledged
+//! object survives a crash. Objects of any size go from file to file, in parts; small ones may come from memory. Must not know
+//! what an object is (a snapshot, a backup), who may read it, or when it may be deleted.
 
 mod archive;
 mod bounds;

@@ -1,4 +1,4 @@
-//! Listing what is there.
+//! Listing objects.
 
 use futures_util::TryStreamExt;
 use object_store::path::Path as Key;
@@ -8,8 +8,7 @@ use crate::bounds::LISTED_MAX;
 use crate::{Archive, ArchiveError, ObjectName};
 
 impl Archive {
-    /// The names below `under/`, or all, in order. What a crash left behind is no object and is not listed; neither are
-    /// files of others in the same place.
+    /// Lists the names below `under/`, or all names, in order. Skips leftovers of crashes and foreign files.
     ///
     /// # Errors
     /// [`ArchiveError::TooLarge`] when there are more than 100,000, or why the archive could not be asked.

@@ -59,7 +59,7 @@ impl fmt::Display for ObjectName {
     }
 }
 
-/// Why a text is no name, if it is none.
+/// Returns why a text is not a valid object name, if it is not.
 fn decide_refusal(text: &str) -> Option<&'static str> {
     if text.len() > NAME_BYTES_MAX {
         return Some("it is longer than 512 bytes");

@@ -1,4 +1,4 @@
-//! Whose an object is, where several writers share an archive. The id of its bytes names its writer, and only an owner removes it.
+//! Object ownership in a shared archive. The data id carries its writer's mark, and only an owner deletes an object.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::name::ObjectName;
 /// How long work waits for a process that has just started to learn what it owns.
 const CONFIRMATION_WAIT: Duration = Duration::from_secs(10);
 
-/// As whom a process writes, and whose objects it may remove.
+/// A process's identity as a writer, and the set of objects that it may delete.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Owner {
     /// The mark on the objects that it stores.
@@ -35,18 +35,18 @@ impl Archive {
         self.owner().send_replace(owner);
     }
 
-    /// The marks of the objects that this process owns. Waits a moment if they are not known yet.
+    /// The marks of the objects that this process owns. Waits briefly if they are not known yet.
     ///
     /// # Errors
     /// [`ArchiveError::Unreachable`] while they are not known.
     pub async fn owned(&self) -> Result<BTreeSet<Option<u32>>, ArchiveError> {
         let mut owner = self.owner().subscribe();
         let known = owner.wait_for(|owner| owner.owns.is_ok());
-        // After the wait, the owner itself says what came of it.
+        // A timeout needs no handling: the owner's state is read below.
         drop(tokio::time::timeout(CONFIRMATION_WAIT, known).await);
         let owns = self.owner().borrow().owns.clone();
         if owns.is_err() {
-            // That is the cause, and says more.
+            // An unfit bucket is the root cause, and gives the better error.
             self.check_fit()?;
         }
         owns.map_err(|detail| ArchiveError::Unreachable {

@@ -9,13 +9,13 @@ impl Archive {
     /// Removes an object; fine when it is gone. It does not come back after a crash. An object of another owner stays.
     ///
     /// # Errors
-    /// [`ArchiveError::Corrupt`] when the description cannot be read: the object stays, for somebody to look at. Else why
-    /// the archive could not be used.
+    /// [`ArchiveError::Corrupt`] when the description cannot be read: the object stays, for inspection. Else why the archive
+    /// could not be used.
     pub async fn remove(&self, name: &ObjectName) -> Result<(), ArchiveError> {
         self.check_writable("removing", name)?;
         let meta = self.description_key(name);
         let Some(description) = self.description(name).await? else {
-            // Another remove may have taken it away a moment ago, and not have synced that.
+            // A concurrent removal may have just deleted it without an fsync yet.
             return self.sync_removal(meta.as_ref()).await;
         };
         if !self.owned().await?.contains(&description.data.mark()) {

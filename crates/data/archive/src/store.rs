@@ -1,4 +1,4 @@
-//! Storing: from a file, in parts, under an id of its own; then the name is claimed.
+//! Uploads: a file is stored in parts under a unique id, and then the name is claimed.
 
 use std::io::{Cursor, Read};
 use std::path::Path;
@@ -21,9 +21,9 @@ use crate::{Archive, ArchiveError, ObjectInfo, ObjectName};
 impl Archive {
     /// Stores a copy of a file under a name that is free, and returns once it is durable.
     ///
-    /// The object appears whole or not at all, and is the bytes that were read: who changes the file meanwhile gets a
-    /// mixture. After [`ArchiveError::Unreachable`] and after an error of the disk, the object may be there: ask
-    /// [`Archive::head`]. Dropping the future leaves bytes without a name, at most.
+    /// The object appears atomically, and is the bytes that were read: a concurrent change to the file gives a mixture. After
+    /// [`ArchiveError::Unreachable`] and after an error of the disk, the object may be there: ask [`Archive::head`]. Dropping the
+    /// future leaves bytes without a name, at most.
     ///
     /// # Errors
     /// [`ArchiveError::AlreadyThere`] when the name is taken, also when another writer took it first;
@@ -90,7 +90,7 @@ impl Archive {
         input: Input,
         doing: String,
     ) -> Result<ObjectInfo, ArchiveError> {
-        // Cheap, before gigabytes are sent; the claim decides.
+        // A cheap check before gigabytes are uploaded. The later claim of the name is authoritative.
         if self.description(name).await?.is_some() {
             return Err(ArchiveError::AlreadyThere { name: name.clone() });
         }
@@ -178,7 +178,7 @@ impl Archive {
         }
     }
 
-    /// Gives an upload up. A failure leaves parts that the bucket's own rules clear away: it is logged.
+    /// Aborts a multipart upload. A failure is only logged: the bucket's lifecycle rules remove the leftover parts.
     pub(crate) async fn abort(&self, name: &ObjectName, upload: WriteMultipart) {
         if let Err(error) = upload.abort().await {
             tracing::warn!(%name, %error, "parts of an aborted upload are left in the archive");

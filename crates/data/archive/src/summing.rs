@@ -1,4 +1,4 @@
-//! Size and checksum of bytes that pass by, reckoned on a thread that may be busy for a while.
+//! Computes the size and checksum of a stream on a blocking thread.
 
 use bytes::Bytes;
 use ring::digest::{Context, SHA256};

@@ -197,7 +197,7 @@ async fn torn_changed_and_missing_bytes_are_found() {
     fs::remove_file(&data).unwrap();
     let error = fetch().await;
     assert!(matches!(error, ArchiveError::Corrupt { .. }), "{error}");
-    // The target is as it was, and no temporary neighbour is left.
+    // The target is as it was, and no temporary file is left.
     assert_eq!(fs::read(&target).unwrap(), b"what was there");
     let left: Vec<_> = fs::read_dir(stage.folder.path()).unwrap().collect();
     assert_eq!(left.len(), 3, "{left:?}");

@@ -1,11 +1,11 @@
-//! Which stretches of a log are in the archive.
+//! Tracks which ranges of a log are archived.
 //!
 //! Invariants
-//! - What a run tells of is in the archive: its files are stored before they are counted.
+//! - A run lists only archived files: they are stored before they are counted.
 //! - Within a chain nothing of the log is missing: each run begins where the one before ended.
 //! - `until` of a chain rises; what was acknowledged before it lies at or below the chain's end.
 //!
-//! `P` is a place in the log; places are ordered, and those of a later chain are higher.
+//! `P` is a log position. Positions are ordered, and those of a later chain are higher.
 
 use std::collections::BTreeSet;
 
@@ -13,46 +13,46 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
 
-/// A stretch of the log without a gap.
+/// A contiguous range of the archived log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogChain<P> {
     /// When it was begun.
     pub since: UnixMillis,
-    /// All that was acknowledged before this is in it.
+    /// The chain holds every write acknowledged before this time.
     pub until: UnixMillis,
-    /// How many groups of copies the thing had at its end; one where there are none.
+    /// The volume's number of protection groups at the chain's end; 1 for a database without them.
     pub groups: u32,
     /// Its files, oldest first; at least one run.
     pub runs: Vec<LogRun<P>>,
-    /// Why it goes no further, once it does not.
+    /// Why the chain ended; none while it is open.
     pub ended: Option<String>,
 }
 
 /// Files that one archiver wrote into one folder, numbered from 0.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogRun<P> {
-    /// Where they lie in the archive.
+    /// The files' folder in the archive.
     pub folder: String,
-    /// They have what follows this place.
+    /// The log position at which the run starts, exclusive.
     pub after: P,
-    /// Up to this one.
+    /// The log position at which the run ends.
     pub end: P,
-    /// How many they are.
+    /// The number of files.
     pub files: u64,
 }
 
 /// A file of the log that was stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ArchivedFile<P> {
-    /// Where it lies.
+    /// The file's folder in the archive.
     pub folder: String,
-    /// Its number there.
+    /// The file's sequence number in its folder.
     pub number: u64,
-    /// It has what follows this place.
+    /// The log position at which the file starts, exclusive.
     pub after: P,
-    /// Up to this one.
+    /// The log position at which the file ends.
     pub end: P,
-    /// All that was acknowledged before this lies at or below `end`.
+    /// Every write acknowledged before this time is at or below `end`.
     pub until: UnixMillis,
     /// As [`LogChain::groups`].
     pub groups: u32,
@@ -72,13 +72,13 @@ impl<P> LogRun<P> {
 }
 
 impl<P: Copy + Default> LogChain<P> {
-    /// The place that its first record follows.
+    /// The log position just before the chain's first record.
     #[must_use]
     pub fn after(&self) -> P {
         self.runs.first().map_or_else(P::default, |run| run.after)
     }
 
-    /// Up to where it reaches.
+    /// The log position at which the chain ends.
     #[must_use]
     pub fn end(&self) -> P {
         self.runs.last().map_or_else(P::default, |run| run.end)
@@ -96,7 +96,7 @@ impl<P: Copy> ArchivedFile<P> {
     }
 }
 
-/// The chain that goes on.
+/// The chain that has not ended, if any.
 #[must_use]
 pub fn open_chain<P>(chains: &[LogChain<P>]) -> Option<&LogChain<P>> {
     chains.last().filter(|chain| chain.ended.is_none())
@@ -106,7 +106,7 @@ fn open_chain_mut<P>(chains: &mut [LogChain<P>]) -> Option<&mut LogChain<P>> {
     chains.last_mut().filter(|chain| chain.ended.is_none())
 }
 
-/// A chain begins with this file. False when one goes on already.
+/// Starts a chain with this file. False if a chain is already open.
 #[must_use]
 pub fn begin_chain<P: Copy>(
     chains: &mut Vec<LogChain<P>>,
@@ -126,7 +126,7 @@ pub fn begin_chain<P: Copy>(
     true
 }
 
-/// Counts the next file of the chain that goes on. False, and nothing is changed, when it does not follow.
+/// Appends a file to the open chain. Returns false and changes nothing if the file is not contiguous with it.
 #[must_use]
 pub fn add_file<P: Copy + Ord>(chains: &mut [LogChain<P>], file: &ArchivedFile<P>) -> bool {
     let Some(chain) = open_chain_mut(chains) else {
@@ -151,7 +151,7 @@ pub fn add_file<P: Copy + Ord>(chains: &mut [LogChain<P>], file: &ArchivedFile<P
     true
 }
 
-/// Nothing was written before this moment that is not archived. False when no chain goes on.
+/// Records that every write before this time is archived, without adding a file. False if no chain is open.
 #[must_use]
 pub fn stand_idle<P>(chains: &mut [LogChain<P>], until: UnixMillis) -> bool {
     let Some(chain) = open_chain_mut(chains) else {
@@ -161,7 +161,7 @@ pub fn stand_idle<P>(chains: &mut [LogChain<P>], until: UnixMillis) -> bool {
     true
 }
 
-/// The chain goes no further: what follows cannot be had any more. False when no chain goes on.
+/// Ends the open chain, because the subsequent log is lost. False if no chain is open.
 #[must_use]
 pub fn end_chain<P>(chains: &mut [LogChain<P>], why: &str) -> bool {
     let Some(chain) = open_chain_mut(chains) else {
@@ -171,7 +171,7 @@ pub fn end_chain<P>(chains: &mut [LogChain<P>], why: &str) -> bool {
     true
 }
 
-/// Cuts each chain's runs up to the last one with a missing file. True if the chain that went on is gone.
+/// Cuts each chain's runs up to the last one with a missing file. True if the open chain is gone.
 #[must_use]
 pub fn cut_missing<P>(chains: &mut Vec<LogChain<P>>, missing: &BTreeSet<String>) -> bool {
     let was_open = open_chain(chains).is_some();

@@ -1,4 +1,4 @@
-//! Chains of backups: bases, the log that goes on from them, the moments that can be restored, what may go.
+//! Backup chains for PITR: base backups, the archived log, restorable time ranges, and retention.
 //!
 //! Owns the bookkeeping and the decisions, which are pure, and the files in which a server's data and log are archived. Must not
 //! know what the data means, which engine wrote a log, who archives it, or where objects lie.

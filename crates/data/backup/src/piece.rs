@@ -1,10 +1,10 @@
-//! A file of a server's archived log: pieces of files that only grow, as they lie in its folder.
+//! A piece is one archived file of a server's WAL or binlog. It holds byte ranges of append-only log files.
 //!
 //! ```text
 //!   gzip of   "quorate-log-piece 1\n"   length of the header (u32, little end first)   header (JSON)   bytes of each slice
 //! ```
 //!
-//! Laid down one after the other, pieces give the server's own files again. gzip's checksum covers all of a piece.
+//! Extracting pieces in order recreates the server's log files. gzip's checksum covers all of a piece.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
@@ -24,7 +24,7 @@ const MAGIC: &[u8] = b"quorate-log-piece 1\n";
 /// Far above what a header with all its slices has.
 const HEADER_BYTES_MAX: u32 = 16 << 20;
 
-/// How much log a piece has at most: what a restore reads at once.
+/// Maximum bytes of log in one piece, which a restore reads at once.
 pub const PIECE_BYTES_MAX: u64 = 64 << 20;
 
 /// Why a piece could not be written or read.
@@ -33,12 +33,12 @@ pub enum PieceError {
     /// Reading or writing failed.
     #[error("cannot {doing}: {cause}")]
     Io {
-        /// What was being done.
+        /// The operation that failed.
         doing: String,
         /// The reason.
         cause: io::Error,
     },
-    /// A file of the log is not what it was when it was read.
+    /// A log file was removed or replaced while it was being read.
     #[error("the server has removed {0} from its log")]
     Gone(String),
     /// It is no piece of this version, or is damaged.
@@ -57,19 +57,19 @@ pub struct Slice {
     pub bytes: u64,
 }
 
-/// What a piece says of itself.
+/// The metadata of a piece of archived log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PieceHeader {
-    /// Whose log it is.
+    /// Identifies the database whose log this is.
     pub of: String,
     /// Its number in its folder.
     pub number: u64,
-    /// A transaction was committed at or after this moment that is in it; none where that is not known.
+    /// The piece holds a transaction that committed at or after this time; none if unknown.
     pub marked_at: Option<UnixMillis>,
-    /// Its transactions that no earlier piece has were acknowledged after this moment; none where that is not known.
+    /// Transactions that first appear in this piece were acknowledged after this time; none if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follows: Option<UnixMillis>,
-    /// Where the log of an earlier leader was left, in the engine's own counting, when that of another one begins here.
+    /// If a new primary's log begins here: the engine's position at which the previous primary's log was abandoned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_at: Option<u64>,
     /// Its parts, in the order of the log.
@@ -107,7 +107,7 @@ fn copy_slice(slice: &Slice, path: &Path, out: &mut impl Write) -> Result<(), Pi
     file.seek(SeekFrom::Start(slice.at)).map_err(&failed)?;
     let opened = file.metadata().map_err(&failed)?.ino();
     let copied = io::copy(&mut file.take(slice.bytes), out).map_err(&failed)?;
-    // Servers use the files of old log again, under other names.
+    // Servers recycle old log files under new names.
     let is_there = fs::metadata(path).is_ok_and(|now| now.ino() == opened);
     if copied == slice.bytes && is_there {
         Ok(())
@@ -118,7 +118,7 @@ fn copy_slice(slice: &Slice, path: &Path, out: &mut impl Write) -> Result<(), Pi
 
 /// A piece that is read.
 pub struct PieceReader {
-    /// What it says of itself.
+    /// The piece's metadata.
     pub header: PieceHeader,
     from: GzDecoder<BufReader<File>>,
 }
@@ -152,7 +152,7 @@ impl PieceReader {
         Ok(PieceReader { header, from })
     }
 
-    /// Writes what it has into the files of `folder`, each part in its place. Blocks.
+    /// Extracts each slice into its file in `folder`, at its offset. Blocks.
     ///
     /// # Errors
     /// [`PieceError::Io`], [`PieceError::Damaged`]: what was written then is of no use.

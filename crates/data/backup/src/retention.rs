@@ -1,7 +1,7 @@
-//! Which bases are taken, what can be restored from them and their log, and what may go.
+//! Decides when to take base backups, which times are restorable, and which backups have expired.
 //!
-//! A moment can be restored when the chain of log that it lies in has a base before it. Retention counts back from the last such
-//! moment, so a database that was switched off keeps what it had until something newer can be restored.
+//! A point in time can be restored when the chain of log that it lies in has a base before it. Retention counts back from the
+//! last restorable time, so a database that was switched off keeps what it had until something newer can be restored.
 
 use std::collections::BTreeSet;
 
@@ -9,20 +9,20 @@ use quorate_base::{UnixMillis, daily_window_began};
 
 use crate::chain::{LogChain, LogRun, open_chain};
 
-/// Pause before another base after one that failed.
+/// Backoff after a failed base backup.
 pub const BASE_PAUSE_MS: u64 = 600_000;
 /// A base is taken outside the window, too, when the newest one is older than this: the window was missed.
 pub const BASE_AGE_MAX_MS: u64 = 25 * 3_600_000;
 const DAY_MS: u64 = 24 * 3_600_000;
 
-/// A base that is in the archive.
+/// A base backup in the archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Base<P> {
     /// Its identifier.
     pub id: String,
-    /// The log that it needs follows this place.
+    /// The log position after which replay starts.
     pub place: P,
-    /// The first moment to which it can be brought.
+    /// The earliest time that can be restored from this base backup.
     pub at: UnixMillis,
 }
 
@@ -43,7 +43,7 @@ pub fn is_base_due<P: Copy + Default + Ord>(
     {
         return false;
     }
-    // It may be above what is archived so far.
+    // The base backup may be ahead of the archived log.
     let has_base = bases.iter().any(|base| base.place >= chain.after());
     let Some((began, is_failed)) = newest.filter(|_| has_base) else {
         return true;
@@ -53,16 +53,16 @@ pub fn is_base_due<P: Copy + Default + Ord>(
     in_window || now.millis_since(began) > BASE_AGE_MAX_MS
 }
 
-/// A stretch of time of which every moment can be restored.
+/// A time range in which PITR can reach every point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Restorable {
-    /// Its first moment.
+    /// The earliest restorable time.
     pub earliest: UnixMillis,
-    /// Its last one.
+    /// The latest restorable time.
     pub latest: UnixMillis,
 }
 
-/// What can be restored, oldest first.
+/// The restorable time ranges, oldest first.
 #[must_use]
 pub fn restorable<P: Copy + Default + Ord>(
     chains: &[LogChain<P>],
@@ -82,7 +82,7 @@ pub fn restorable<P: Copy + Default + Ord>(
     chains.iter().filter_map(stretch).collect()
 }
 
-/// The moment from which retention counts back: the last one that can be restored, or else that of the newest base.
+/// The time from which retention counts back: the latest restorable time, or else that of the newest base backup.
 #[must_use]
 pub fn retention_start<P: Copy + Default + Ord>(
     chains: &[LogChain<P>],
@@ -103,7 +103,7 @@ fn horizon(retention_days: u32, now: UnixMillis) -> UnixMillis {
     UnixMillis(now.0.saturating_sub(u64::from(retention_days) * DAY_MS))
 }
 
-/// The bases that a chain of log goes on from.
+/// The base backups onto which a log chain can be replayed.
 fn of_chain<'a, P: Copy + Default + Ord>(
     chain: &'a LogChain<P>,
     bases: &'a [Base<P>],
@@ -115,34 +115,34 @@ fn of_chain<'a, P: Copy + Default + Ord>(
         .filter(move |base| from <= base.place && base.place <= to)
 }
 
-/// What a restore to a moment is made of.
+/// The base backup and log that a point-in-time restore needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RestorePlan<P> {
     /// The base's identifier.
     pub base: String,
-    /// The log from there on, or from before it.
+    /// The log to replay. It may start before the base backup.
     pub runs: Vec<LogRun<P>>,
     /// As [`LogChain::groups`].
     pub groups: u32,
 }
 
-/// Why a moment cannot be restored.
+/// Why a point in time cannot be restored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unrestorable {
     /// There is no base with its log yet.
     Nothing,
-    /// It lies before this, the first moment.
+    /// The target is before this earliest restorable time.
     TooEarly(UnixMillis),
-    /// It lies after this, the last one.
+    /// The target is after this latest restorable time.
     TooLate(UnixMillis),
     /// Log is missing between these two.
     Gap(UnixMillis, UnixMillis),
 }
 
-/// Chooses what a restore to a moment is made of.
+/// Chooses the base backup and log for a point-in-time restore.
 ///
 /// # Errors
-/// When that moment cannot be restored.
+/// When that point in time cannot be restored.
 pub fn decide_restore<P: Copy + Default + Ord>(
     chains: &[LogChain<P>],
     bases: &[Base<P>],
@@ -180,7 +180,7 @@ pub fn decide_restore<P: Copy + Default + Ord>(
     })
 }
 
-/// What is not needed any more.
+/// Backups that are past retention.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Expired<P> {
     /// Bases, by their identifiers.
@@ -201,7 +201,7 @@ impl<P> Default for Expired<P> {
     }
 }
 
-/// Decides what is too old; none when nothing is. The base before the first moment that is kept stays, with its log.
+/// Finds the expired backups, if any. The last base backup before the retention window stays, with its log.
 ///
 /// `start` is [`retention_start`] while the database exists. The backups of a deleted one age by the clock.
 #[must_use]

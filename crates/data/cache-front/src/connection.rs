@@ -1,4 +1,4 @@
-//! One client, from its first byte to its last.
+//! Serves one client connection.
 
 use std::io;
 use std::sync::atomic::AtomicU64;
@@ -18,7 +18,7 @@ use crate::serverless::{Peer, Replies, Screen, Topology};
 /// The first byte of a TLS handshake. No command begins with it.
 const TLS_HANDSHAKE: u8 = 0x16;
 const HANDSHAKE_MAX: Duration = Duration::from_secs(30);
-/// The engines' default, which cannot act through a Unix socket.
+/// The engines' default TCP keepalive, which they cannot apply through a Unix socket.
 const KEEPALIVE: Duration = Duration::from_secs(300);
 const READ_BYTES: usize = 16 << 10;
 
@@ -50,7 +50,7 @@ pub(crate) async fn carry(mut client: TcpStream, shared: &Shared) -> io::Result<
 /// A connection's state, as its requests have changed it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Standing {
-    /// The gate's era in which it first asked for data. From then on its replies pass the gate.
+    /// The durability gate's era in which the connection first accessed data. From then on its replies wait at the gate.
     gated_since: Option<u64>,
     /// When its login runs out.
     ends_at: Option<Instant>,

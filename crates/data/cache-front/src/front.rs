@@ -22,7 +22,7 @@ use crate::meter::Meter;
 use crate::policy::Policy;
 
 const BACKLOG: i32 = 4_096;
-/// Pause after the kernel or the engine turned a connection away, as when either has too many.
+/// Backoff after the kernel or the engine rejects a connection, as at a connection limit.
 const CROWDED_PAUSE: Duration = Duration::from_millis(100);
 
 /// The engine's protocol.
@@ -30,7 +30,7 @@ const CROWDED_PAUSE: Duration = Duration::from_millis(100);
 pub enum Protocol {
     /// Redis or Valkey.
     Redis,
-    /// The same, where no reply may show a write that can still be lost.
+    /// Redis or Valkey, where no reply may expose a write that is not yet durable.
     DurableRedis {
         /// An account that may run `DEBUG`.
         account: String,
@@ -118,14 +118,14 @@ impl Front {
         &self.shared.meter
     }
 
-    /// Tells a durable front whom its replies wait for.
+    /// Sets the servers whose acknowledgements a durable front's replies wait for.
     pub fn set_duty(&self, duty: Duty) {
         if let Some(gate) = &self.shared.gate {
             gate.set_duty(duty);
         }
     }
 
-    /// Waits until everything written so far is where the present duty wants it. False if the engine's role changed meanwhile.
+    /// Waits until the required servers have confirmed all writes so far. False if the engine's role changed meanwhile.
     pub async fn confirm(&self) -> bool {
         match &self.shared.gate {
             Some(gate) => gate.pass(gate.era()).await,
@@ -150,7 +150,7 @@ fn run(socket: Socket, shared: &Arc<Shared>, stop: &CancellationToken) -> io::Re
         .build()?;
     runtime.block_on(async {
         let listener = TcpListener::from_std(socket.into())?;
-        // As a task it takes its turn behind the connections, so one round serves all of their replies.
+        // As a task, the gate is scheduled after the connections, so one round confirms all of their replies.
         tokio::spawn(crate::gate::keep(shared.clone()));
         tokio::select! {
             () = stop.cancelled() => Ok(()),

@@ -1,10 +1,10 @@
-//! Holds replies back until all that they may show is on the disks of the replicas in sync.
+//! The durability gate: holds replies until every write that they may expose is on the disks of the in-sync replicas.
 //!
-//! A reply cannot show what was written after it was read from the engine. So it waits for one round that begins after that
-//! moment, and needs no parsing. All replies that wait share the round.
+//! A reply cannot show what was written after it was read from the engine. So it waits for one round that begins after that read,
+//! and needs no parsing. All replies that wait share the round.
 //!
 //! Invariants
-//! - A round ends well only if every replica of the duty has confirmed the offset that the engine had when the round began.
+//! - A round succeeds only if every replica of the duty has confirmed the offset that the engine had when the round began.
 //! - No reply passes in another era than its connection's: what it shows may belong to a history that was given up.
 
 use std::io;
@@ -29,7 +29,7 @@ pub type Confirm = Arc<dyn Fn() -> Pin<Box<dyn Future<Output = bool> + Send>> + 
 /// The servers that replies wait for.
 #[derive(Clone, Default)]
 pub enum Duty {
-    /// That is not known, so they wait.
+    /// The engine's role is unknown, so replies wait.
     #[default]
     Unknown,
     /// The engine is its shard's primary.
@@ -38,7 +38,7 @@ pub enum Duty {
         epoch: u64,
         /// All replicas that could be promoted.
         replicas: Vec<SocketAddr>,
-        /// The engine's count of full copies when these were checked. A replica's disk lags behind it after another one.
+        /// The engine's count of full resyncs when these were checked. A replica's disk lags behind it after another one.
         full_copies: u64,
     },
     /// The engine is a replica.
@@ -47,7 +47,7 @@ pub enum Duty {
         epoch: u64,
         /// The recorded primary.
         primary: SocketAddr,
-        /// The way to that one.
+        /// The callback that asks the primary to confirm durability.
         confirm: Confirm,
     },
 }
@@ -56,7 +56,7 @@ pub enum Duty {
 struct Progress {
     /// Raised whenever the engine's data may have been replaced.
     era: u64,
-    /// The last round that ended well.
+    /// The last successful confirmation round.
     round: u64,
 }
 
@@ -79,7 +79,7 @@ impl Gate {
         self.progress.borrow().era
     }
 
-    /// Waits for a round that begins after this moment. False if `era` is over.
+    /// Waits for a confirmation round that starts after this call. False if `era` is over.
     pub(crate) async fn pass(&self, era: u64) -> bool {
         let round = self.begun.load(Ordering::SeqCst) + 1;
         self.wanted.notify_one();
@@ -89,7 +89,7 @@ impl Gate {
     }
 }
 
-/// Runs a front's rounds, if it has a gate.
+/// Runs the confirmation rounds of a front's durability gate, if it has one.
 pub(crate) async fn keep(shared: Arc<Shared>) {
     let (Some(gate), Protocol::DurableRedis { account, password }) =
         (&shared.gate, &shared.protocol)
@@ -119,9 +119,9 @@ pub(crate) async fn keep(shared: Arc<Shared>) {
 struct GateDriver<'g> {
     gate: &'g Gate,
     duty: watch::Receiver<Duty>,
-    /// The era's epoch, and the history that a replica follows in it.
+    /// The era's epoch, and the replication ID that a replica follows in it.
     role: (u64, Option<String>),
-    /// The history and offset up to which all is confirmed under the present duty.
+    /// The replication ID and offset up to which the currently required servers have confirmed all writes.
     safe: Option<(String, u64)>,
     /// Whether clients wrote during the last round. The next one then needs the replicas for sure.
     is_busy: bool,

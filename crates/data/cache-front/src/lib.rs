@@ -1,4 +1,4 @@
-//! A member's front: it listens in place of a stock engine, and does for its clients what that engine cannot.
+//! A cache node's front: a proxy that listens in place of a stock engine, and adds features that the engine lacks.
 //!
 //! ```text
 //! client ── TLS or not ──► requests (logins) ──► Unix socket ──► engine

@@ -11,7 +11,7 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::memcached::Nodes;
 
-/// It applies to new connections, and to the next login or question of open ones.
+/// A front's settings. They apply to new connections, and to the next login or discovery request of open ones.
 #[derive(Clone, Default)]
 pub struct Policy {
     /// Whether clients may connect without TLS.
@@ -22,7 +22,7 @@ pub struct Policy {
     pub logins: Option<Logins>,
     /// The answer to Memcached's auto discovery.
     pub nodes: Option<Nodes>,
-    /// None for a cache of nodes. A front has it for all of its life, or never.
+    /// None for a node-based cache. A running front never switches between the two kinds.
     pub serverless: Option<Arc<Serverless>>,
 }
 

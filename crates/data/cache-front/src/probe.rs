@@ -1,4 +1,4 @@
-//! The gate's own connection to the engine: how far the engine and its replicas are.
+//! The durability gate's connection to the engine, which reads the replication offsets of the engine and its replicas.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,7 +9,7 @@ use tokio::net::UnixStream;
 
 use crate::requests::encode;
 
-/// After this time the gate looks whether it still has to wait for the same replicas.
+/// After this time the gate checks whether it still has to wait for the same replicas.
 const WAIT_MS: u32 = 50;
 /// The size of `REPLCONF GETACK *`, which `WAIT` adds to the replication stream.
 const GETACK_BYTES: u64 = 37;
@@ -17,15 +17,15 @@ const GETACK_BYTES: u64 = 37;
 /// The fields of `INFO replication stats` that the gate goes by.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Position {
-    /// Names the history of writes that offsets count in.
+    /// The replication ID to which offsets refer.
     pub(crate) history: String,
     pub(crate) offset: u64,
     pub(crate) leads: bool,
-    /// The primary that its link is up to.
+    /// The primary's address, if the replication link is up.
     pub(crate) linked_to: Option<SocketAddr>,
     /// Its replicas, with the offsets that they have confirmed.
     pub(crate) replicas: Vec<(SocketAddr, u64)>,
-    /// Full copies that it has begun to send since it started.
+    /// Full resyncs that the engine has begun to serve since it started.
     pub(crate) full_copies: u64,
 }
 
@@ -78,7 +78,7 @@ pub(crate) struct Confirmation {
 }
 
 impl Confirmation {
-    /// Whether nothing was written meanwhile but the question itself.
+    /// Whether nothing was written meanwhile but the request for acknowledgements itself.
     pub(crate) fn was_quiet(&self) -> bool {
         self.after.offset == self.offset + GETACK_BYTES
     }
@@ -95,7 +95,7 @@ impl Probe {
         Ok(probe)
     }
 
-    /// Without `full_copies`.
+    /// Reads the replication state, without `full_copies`.
     pub(crate) async fn position(&mut self) -> io::Result<Position> {
         self.0.write_all(b"INFO replication\r\n").await?;
         Ok(Position::parse(&self.reply().await?))
@@ -119,7 +119,7 @@ impl Probe {
         Ok(Confirmation { offset, after })
     }
 
-    /// The text of the next reply. After an error the connection is out of step.
+    /// The text of the next reply. After an error the connection is out of sync.
     async fn reply(&mut self) -> io::Result<String> {
         let mut line = String::new();
         self.0.read_line(&mut line).await?;

@@ -36,7 +36,7 @@ pub(crate) enum Stop {
     Malformed,
 }
 
-/// Reads a client's bytes as they come.
+/// Incremental parser of a client's requests.
 #[derive(Debug, Default)]
 pub(crate) struct Requests {
     state: State,
@@ -68,7 +68,7 @@ impl Requests {
         self.held.extend_from_slice(rest);
     }
 
-    /// Returns how many bytes it has dealt with.
+    /// Returns the number of bytes consumed.
     fn step(
         &mut self,
         all: &[u8],

@@ -74,7 +74,7 @@ impl<R: BufRead> Rows<R> {
             .map(|name| (name.clone(), ScalarType::S))
             .collect();
         for key in &self.typed {
-            // A key that no column has by its very name may stand in other letter case.
+            // A key without an exactly matching column is matched case-insensitively.
             let is_alike = |name: &String| {
                 name.to_lowercase() == key.0.to_lowercase()
                     && self.typed.iter().all(|key| key.0 != *name)

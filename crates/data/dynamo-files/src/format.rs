@@ -16,7 +16,7 @@ pub enum Encoding {
 }
 
 impl Encoding {
-    /// AWS's word for it.
+    /// The encoding's name in AWS's API.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -25,7 +25,7 @@ impl Encoding {
         }
     }
 
-    /// How the names of its files end.
+    /// The file extension.
     #[must_use]
     pub fn extension(self) -> &'static str {
         match self {
@@ -34,7 +34,7 @@ impl Encoding {
         }
     }
 
-    /// Adds a line that has these members, whose names are plain words.
+    /// Adds a line that has these fields, whose names are plain words.
     pub fn write_line(self, members: &[(&str, Item)], out: &mut Vec<u8>) {
         match self {
             Encoding::Json => json::write_line(members, out),
@@ -43,24 +43,24 @@ impl Encoding {
     }
 }
 
-/// What a file holds.
+/// The format of a file's content.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Format {
     /// Items as exports have them.
     Typed(Encoding),
     /// Rows.
     Csv {
-        /// What stands between two columns.
+        /// The column delimiter.
         delimiter: u8,
         /// The columns' names, where the first row does not have them.
         header: Option<Vec<String>>,
     },
 }
 
-/// How a file is packed.
+/// A file's compression.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Compression {
-    /// Not at all.
+    /// Uncompressed.
     None,
     /// By gzip.
     Gzip,

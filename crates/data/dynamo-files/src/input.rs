@@ -1,4 +1,4 @@
-//! A file's bytes on their way to items.
+//! Decompresses and buffers a file for the item parsers.
 
 use std::cell::Cell;
 use std::io::{self, BufRead, BufReader, Read};
@@ -19,7 +19,7 @@ const PART_BYTES: u64 = 64 << 10;
 /// Readers see this far ahead in a line, which is more than any token but a string has.
 const AHEAD_BYTES: usize = 1 << 10;
 
-/// The line on which an item begins, and the item or why it is none.
+/// The line on which an item begins, and the item or its parse error.
 pub(crate) type Found = (u64, Result<Item, String>);
 
 /// Reads one kind of file.
@@ -88,7 +88,7 @@ pub fn read_items(
     }))
 }
 
-/// Passes a byte-order mark, and refuses what is plainly no UTF-8.
+/// Skips a byte-order mark, and rejects input that is clearly not UTF-8.
 fn begin(text: &mut impl BufRead) -> io::Result<()> {
     let why = match text.fill_buf()? {
         [0x1f, 0x8b, ..] | [0x28, 0xb5, 0x2f, 0xfd, ..] => {
@@ -109,7 +109,7 @@ fn begin(text: &mut impl BufRead) -> io::Result<()> {
     Err(io::Error::other(why))
 }
 
-/// Gives no more than one item may take.
+/// A reader limited to the maximum text size of one item.
 pub(crate) struct Bounded {
     from: Box<dyn Read>,
     taken: Rc<Cell<usize>>,
@@ -126,7 +126,7 @@ impl Read for Bounded {
     }
 }
 
-/// Text that is read line by line, and looked at from any place in the present line.
+/// A line-buffered reader with lookahead from any position in the current line.
 pub(crate) struct Text {
     from: BufReader<Bounded>,
     bytes: Vec<u8>,
@@ -158,24 +158,24 @@ impl Text {
         Ok(&self.bytes[self.at..])
     }
 
-    /// The end of what was passed of this line.
+    /// The tail of the consumed part of this line.
     pub(crate) fn passed(&self) -> &[u8] {
         &self.bytes[..self.at]
     }
 
-    /// Passes one byte, and gives it.
+    /// Consumes and returns one byte.
     pub(crate) fn byte(&mut self) -> io::Result<Option<u8>> {
         let next = self.rest()?.first().copied();
         self.pass(1);
         Ok(next)
     }
 
-    /// Passes so many bytes, or all that `rest` gave.
+    /// Consumes so many bytes, or all that `rest` gave.
     pub(crate) fn pass(&mut self, bytes: usize) {
         self.at = self.at.saturating_add(bytes).min(self.bytes.len());
     }
 
-    /// Passes white space; the byte that follows.
+    /// Skips white space, and returns the next byte.
     pub(crate) fn pass_space(&mut self) -> io::Result<Option<u8>> {
         while self.rest()?.first().is_some_and(u8::is_ascii_whitespace) {
             self.pass(1);

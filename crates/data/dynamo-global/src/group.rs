@@ -9,14 +9,14 @@ use serde::{Deserialize, Serialize};
 use quorate_base::RegionName;
 use quorate_dynamo_store::{MemberId, Plan, Stance};
 
-/// How far a member is, in the order in which it may get there.
+/// A replica's lifecycle state. It only advances, in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum MemberState {
-    /// It is being filled, and serves nobody.
+    /// The replica is being backfilled, and serves no requests.
     Creating,
-    /// It serves.
+    /// The replica serves requests.
     Active,
-    /// It sends what it still owes.
+    /// The replica is leaving, and drains its replication queue.
     Leaving,
     /// Its region has another table of that name.
     Failed,
@@ -27,9 +27,9 @@ pub enum MemberState {
 /// One region's replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Where it is.
+    /// The replica's region.
     pub region: RegionName,
-    /// How far it is.
+    /// The replica's lifecycle state.
     pub state: MemberState,
     /// Whether it votes and serves nobody.
     pub is_witness: bool,
@@ -49,7 +49,7 @@ impl Member {
         }
     }
 
-    /// Whether it sends and receives.
+    /// Whether the member takes part in replication.
     #[must_use]
     pub fn takes_part(&self) -> bool {
         self.state <= MemberState::Leaving
@@ -62,11 +62,11 @@ pub type Members = BTreeMap<MemberId, Member>;
 /// A global table, seen from one member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
-    /// That member.
+    /// This region's member.
     pub own: MemberId,
     /// Whether a write needs a second region.
     pub is_strong: bool,
-    /// All of them.
+    /// All members, including former ones.
     pub members: Members,
 }
 
@@ -86,7 +86,7 @@ impl Group {
             .collect()
     }
 
-    /// The other members that users are told of.
+    /// The other members that the API shows.
     pub fn others(&self) -> impl Iterator<Item = (MemberId, &Member)> {
         let all = self.members.iter().map(|(id, member)| (*id, member));
         all.filter(|(id, member)| *id != self.own && member.state != MemberState::Gone)
@@ -98,7 +98,7 @@ impl Group {
         self.members.values().any(|member| member.state == state)
     }
 
-    /// Whether a member comes or goes.
+    /// Whether a member is joining or leaving.
     #[must_use]
     pub fn is_changing(&self) -> bool {
         self.has(MemberState::Creating)
@@ -107,7 +107,7 @@ impl Group {
             || self.others().next().is_none()
     }
 
-    /// Takes over what another region knows.
+    /// Merges another region's member list.
     pub fn merge(&mut self, told: &Members) {
         for (id, told) in told {
             let known = self.members.entry(*id).or_insert_with(|| told.clone());
@@ -135,7 +135,7 @@ impl Group {
         }
     }
 
-    /// What this region's partitions are to go by.
+    /// The replication plan for this region's partitions.
     #[must_use]
     pub fn plan(&self) -> Plan {
         let here = self.here();

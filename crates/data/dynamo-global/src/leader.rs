@@ -1,4 +1,4 @@
-//! What the protocol needs of the replica that leads a partition.
+//! The protocol's interface to a partition's leader.
 
 use std::time::Duration;
 
@@ -11,27 +11,27 @@ use quorate_dynamo_store::{
 
 use crate::messages::{Ask, Reply};
 
-/// Why a step was not done. Only after `Unknown` may it have been.
+/// Why a step failed. Only after `Unknown` may it still have taken effect.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Trouble {
     /// The partition has split.
     #[error("the key is in another partition")]
     Elsewhere,
-    /// Not done.
+    /// The step did not take effect.
     #[error("{0}")]
     Unavailable(String),
-    /// Nobody knows.
+    /// The outcome is unknown.
     #[error("{0}")]
     Unknown(String),
 }
 
 impl Trouble {
-    /// Not done, for this reason.
+    /// An error for a step that did not take effect.
     pub fn unavailable(why: impl ToString) -> Trouble {
         Trouble::Unavailable(why.to_string())
     }
 
-    /// An answer that does not fit its question.
+    /// The error for a reply of the wrong type.
     #[must_use]
     pub fn unexpected() -> Trouble {
         Trouble::Unknown(String::from("the answer does not match the request"))
@@ -65,7 +65,7 @@ impl From<WriteError> for Trouble {
     }
 }
 
-/// Keys that nobody else writes, for as long as a term lasts.
+/// An exclusive latch on keys, valid for one leader term.
 pub struct Hold {
     /// The leader's term.
     pub term: u64,
@@ -73,7 +73,7 @@ pub struct Hold {
     pub latch: Latch,
 }
 
-/// A replica that takes itself for the leader of its partition. Its state is committed, but may be old.
+/// A replica that believes it leads its partition. Its state is committed, but may be stale.
 pub trait Leader: Sync {
     /// Its state.
     fn partition(&self) -> &Partition;
@@ -93,20 +93,21 @@ pub trait Leader: Sync {
     /// Ends once the state has changed after this call.
     fn changed(&self) -> impl Future<Output = ()> + Send;
 
-    /// Waits until the state has all that was committed before the call.
+    /// Read barrier: waits until everything committed before the call is applied.
     fn confirm(&self) -> impl Future<Output = Result<(), Trouble>> + Send;
 
-    /// Latches keys, and waits until no write of them is on its way.
+    /// Latches keys, and waits until no write of them is in flight.
     fn hold(&self, keys: &[ItemKey]) -> impl Future<Output = Result<Hold, Trouble>> + Send;
 
-    /// Puts an effect into the log; whether it was carried out. A hold lasts until that is known, even if nobody waits.
+    /// Commits an effect to the log, and returns whether it was applied. The latch is held until the outcome is known, even if
+    /// the caller stops waiting.
     fn commit(
         &self,
         effect: ShareEffect,
         hold: Option<Hold>,
     ) -> impl Future<Output = Result<bool, Trouble>> + Send;
 
-    /// Asks another region, for a bounded time.
+    /// Sends an RPC to another region, with a timeout.
     fn ask(&self, to: MemberId, ask: &Ask) -> impl Future<Output = Result<Reply, Trouble>> + Send;
 }
 

@@ -1,7 +1,8 @@
-//! What the regions of a global table say to each other (`docs/design/dynamodb-global.md`).
+//! The replication protocol between the regions of a global table (`docs/design/dynamodb-global.md`).
 //!
-//! Owns who is a member, how writes travel, when marks may go, and how two regions agree on a write in strong mode. Must not know
-//! of Raft, the catalog or the network: a node and the simulator each bring those, as [`Leader`], [`Table`] and [`Envoy`].
+//! Owns who is a member, how writes travel, when tombstones may be purged, and how two regions agree on a write in strong mode.
+//! Must not know of Raft, the catalog or the network: a node and the simulator each bring those, as [`Leader`], [`Table`] and
+//! [`Envoy`].
 
 mod group;
 mod leader;

@@ -1,13 +1,13 @@
-//! What a partition asks another region. Each question may arrive twice, or late.
+//! RPCs from a partition to another region. Each request may be duplicated or delayed.
 
 use serde::{Deserialize, Serialize};
 
 use quorate_dynamo_store::{Ballot, ItemKey, KeyPage, Span, Version};
 
-/// A question.
+/// A request to another region.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Ask {
-    /// Take those of these versions that win. No two are of one item.
+    /// Apply those of these versions that win conflict resolution. Each item appears at most once.
     Take(Vec<Version>),
     /// Accept a version that was made from the one of this ballot.
     Accept(Ballot, Version),
@@ -15,14 +15,14 @@ pub enum Ask {
     Recent(Span),
 }
 
-/// An answer.
+/// A reply from another region.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Reply {
-    /// The versions are taken, but for those of these keys.
+    /// The versions were applied, except those of these keys.
     Left(Vec<ItemKey>),
     /// The version is accepted.
     Accepted,
-    /// It is not: the ballot that was promised, and the version that was accepted.
+    /// The proposal is rejected. Holds the promised ballot and the accepted version.
     Outvoted(Ballot, Version),
     /// Keys with their ballots.
     Recent(KeyPage<(ItemKey, Ballot)>),

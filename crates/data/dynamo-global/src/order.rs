@@ -1,4 +1,4 @@
-//! Every region makes every write of an item in strong mode, once and in order. So all their streams have the same records.
+//! Every region applies every write of an item in strong mode, once and in order. So all their streams have the same records.
 //!
 //! Invariants
 //! - A write is offered only on top of the version that is the item at its proposer. It has the next number.
@@ -32,7 +32,7 @@ pub(crate) async fn comes_in_turn(
     }
 }
 
-/// The same for an offer, which fails without that write.
+/// Waits for the write that precedes a proposal, and fails if it does not arrive.
 pub(crate) async fn await_turn(leader: &impl Leader, offer: &Version) -> Result<(), Trouble> {
     let is_next = comes_in_turn(leader, offer, Instant::now() + PATIENCE).await?;
     is_next.then_some(()).ok_or_else(|| {
@@ -63,7 +63,7 @@ pub(crate) async fn admit(
     await_turn(leader, offer).await
 }
 
-/// Makes a version that is known to be chosen the item. False when its ballot is no longer the promised one.
+/// Applies a version that is known to be chosen. False if its ballot is no longer the promised one.
 pub(crate) async fn make_item(leader: &impl Leader, version: Version) -> Result<bool, Trouble> {
     let hold = leader.hold(std::slice::from_ref(&version.key)).await?;
     let effect = leader

@@ -16,13 +16,13 @@ use crate::leader::{Leader, Trouble};
 use crate::messages::{Ask, Reply};
 use crate::order::{await_turn, make_item};
 
-/// The shortest pause after a lost round.
+/// Minimum backoff after a lost Paxos round.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 
 pub(crate) struct Proposer<'a, L> {
     leader: &'a L,
     key: &'a ItemKey,
-    /// The highest promise and the latest version that peers have told of.
+    /// The highest promise and the latest version that peers have reported.
     promised: Ballot,
     latest: Option<Version>,
     round_trip: Duration,

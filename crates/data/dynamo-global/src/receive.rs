@@ -1,4 +1,4 @@
-//! How a region answers another one's partitions.
+//! Handlers for requests from another region's partitions.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ pub trait Table: Sync {
     ) -> impl Future<Output = Result<(Standing, u64), Trouble>> + Send;
 }
 
-/// Brings a question to the partitions that it is about. Regions cut their partitions differently.
+/// Routes a request to the partitions that own its keys. Partition boundaries differ between regions.
 ///
 /// # Errors
 /// When one of them does not answer.
@@ -65,7 +65,7 @@ pub async fn deliver(table: &impl Table, from: MemberId, ask: Ask) -> Result<Rep
     Ok(Reply::Left(left))
 }
 
-/// Answers at one partition.
+/// Handles another region's request at one partition's leader.
 ///
 /// # Errors
 /// When the caller is no peer, or the partition has no quorum.
@@ -95,7 +95,7 @@ pub async fn answer(leader: &impl Leader, from: MemberId, ask: Ask) -> Result<Re
     }
 }
 
-/// Takes each version once the write before it is here. Answers the keys that are left.
+/// Applies each version once its predecessor is applied. Returns the keys that were not applied.
 async fn take_in_order(
     leader: &impl Leader,
     from: MemberId,

@@ -1,4 +1,4 @@
-//! One region's look at all others: members come and go by it, and the horizon moves.
+//! A gossip round, in which one region polls all others. It drives membership changes and advances the horizon.
 
 use futures_util::future::join_all;
 
@@ -8,7 +8,7 @@ use crate::group::{Group, MemberState, Members};
 use crate::leader::Trouble;
 use crate::standing::Standing;
 
-/// What a visit to another region brings.
+/// The result of polling another region.
 #[derive(Debug, Clone)]
 pub enum Heard {
     /// The region does not have that member, and will not make it.
@@ -17,9 +17,9 @@ pub enum Heard {
     Present(Members, Option<Standing>),
 }
 
-/// What speaks for one region's replica. Two may run at once.
+/// Acts for one region's replica in gossip rounds. Two may run at once.
 pub trait Envoy: Sync {
-    /// Takes over what is further in these members, durably. Returns the newest state.
+    /// Durably merges these members' more advanced states. Returns the newest state.
     fn merge(&self, members: &Members) -> impl Future<Output = Result<Group, Trouble>> + Send;
 
     /// Has a peer merge the members. A region makes its replica when it hears of it as being created.
@@ -40,20 +40,20 @@ pub trait Envoy: Sync {
     fn depart(&self, group: &Group) -> impl Future<Output = Result<(), Trouble>> + Send;
 }
 
-/// What one round leaves for the next. It may be forgotten at any time.
+/// State carried between gossip rounds. It may be discarded at any time.
 #[derive(Default)]
 pub struct Rounds {
-    /// What these members had delivered. It becomes the horizon when all of them say afterwards that they know of no newcomer:
-    /// a copy for one could hold an item whose delete has arrived since.
+    /// The timestamp up to which these members had delivered their writes. It becomes the horizon when all of them say afterwards
+    /// that they know of no newcomer: a copy for one could hold an item whose delete has arrived since.
     delivered: Option<(Members, Time)>,
     clock: Time,
 }
 
 impl Rounds {
-    /// One round.
+    /// Runs one gossip round.
     ///
     /// # Errors
-    /// When this region, or one of the others, did not answer. What the rest said is kept.
+    /// When this region, or one of the others, did not answer. The other regions' responses are kept.
     pub async fn next(&mut self, envoy: &impl Envoy) -> Result<(), Trouble> {
         let group = envoy.merge(&Members::new()).await?;
         let visits = group
@@ -98,7 +98,7 @@ impl Rounds {
     }
 }
 
-/// The peer's standing, if it knows the same members.
+/// Polls a peer, and returns its replication progress if it has the same member list.
 async fn visit(
     envoy: &impl Envoy,
     peer: MemberId,

@@ -1,6 +1,6 @@
-//! Carries a partition's queue, and its copy, to one other region.
+//! Replicates a partition's queued writes, and its initial backfill, to one other region.
 //!
-//! Invariant: the log hears that a peer has something only after that peer has committed it.
+//! Invariant: a peer's progress is recorded in the log only after that peer has committed the writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -16,15 +16,15 @@ use crate::leader::{Leader, Trouble, carry_out, until};
 use crate::messages::{Ask, Reply};
 use crate::order::batches;
 
-/// The log hears this often how far a peer is. A new leader sends the rest again.
+/// Interval at which a peer's progress is checkpointed in the log. A new leader resends from the checkpoint.
 const NOTE_EVERY: Duration = Duration::from_millis(250);
-/// So many writes of one item cross a link in a round trip. The peer puts them in order.
+/// Maximum batches in flight, and so writes of one item per round trip. The peer puts them in order.
 const BATCHES_AT_ONCE: usize = 64;
-/// Pauses before a region is asked again.
+/// Bounds of the retry backoff for a region.
 const PAUSE_MIN: Duration = Duration::from_millis(2);
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
-/// What a leader has sent, ahead of what its log says.
+/// The leader's in-memory replication progress for each peer, which is ahead of the checkpoint in its log.
 #[derive(Default)]
 pub struct Progress(Mutex<BTreeMap<MemberId, Sent>>);
 
@@ -35,12 +35,12 @@ struct Sent {
     trouble: Option<String>,
 }
 
-/// What one peer lacks.
+/// One peer's replication backlog.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backlog {
-    /// Writes that wait.
+    /// The number of writes not yet replicated.
     pub pending: u64,
-    /// The age of the oldest.
+    /// The age of the oldest pending write.
     pub oldest_ms: u64,
     /// How long the last batch's oldest write took until the peer had confirmed it.
     pub latency_ms: u64,
@@ -51,7 +51,7 @@ pub struct Backlog {
 }
 
 impl Backlog {
-    /// Of two partitions together.
+    /// Combines the backlogs of two partitions.
     #[must_use]
     pub fn and(self, other: &Backlog) -> Backlog {
         Backlog {
@@ -75,7 +75,7 @@ impl Progress {
         )
     }
 
-    /// What each peer lacks of a partition.
+    /// Each peer's replication backlog for a partition.
     #[must_use]
     pub fn backlogs(&self, partition: &Partition, now_ms: u64) -> BTreeMap<MemberId, Backlog> {
         let sharing = partition.sharing();
@@ -99,7 +99,7 @@ impl Progress {
     }
 }
 
-/// The way from one partition to one peer.
+/// Replicates one partition to one peer region.
 pub(crate) struct Sender<'a, L> {
     pub(crate) leader: &'a L,
     pub(crate) to: MemberId,
@@ -107,7 +107,7 @@ pub(crate) struct Sender<'a, L> {
 }
 
 impl<L: Leader> Sender<'_, L> {
-    /// Sends for as long as the peer is one.
+    /// Replicates until the region is no longer a peer.
     pub(crate) async fn run(self) -> Result<(), Trouble> {
         self.progress.of(self.to, |sent| sent.trouble = None);
         tokio::try_join!(biased; self.send_queue(), self.send_copy()).map(drop)
@@ -162,7 +162,7 @@ impl<L: Leader> Sender<'_, L> {
         }
     }
 
-    /// Asks until the peer has all of the versions, for as long as a cut lasts.
+    /// Retries until the peer has all of the versions, however long a network partition lasts.
     async fn hand_over(&self, versions: Vec<Version>) {
         let mut ask = Ask::Take(versions);
         let mut pause = PAUSE_MIN;

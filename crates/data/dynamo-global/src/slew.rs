@@ -23,7 +23,8 @@ pub(crate) async fn slew(leader: &impl Leader) -> Result<(), Trouble> {
         let elapsed = std::mem::replace(&mut stepped, Instant::now()).elapsed();
         let sharing = leader.partition().sharing();
         let clock_ms = sharing.clock.0 >> 16;
-        // A reading from elsewhere has had its step there. Another one would make the regions drive each other on.
+        // A clock value from another region was already slewed there. Slewing it again would make the regions push each other
+        // forward.
         slewed_ms = clock_ms.max(slewed_ms + elapsed.as_millis() as u64 / 2);
         if sharing.plan.is_strong || clock_ms < leader.now_ms() + LEAD_MIN_MS {
             slewed_ms = clock_ms;

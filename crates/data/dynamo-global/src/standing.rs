@@ -1,4 +1,4 @@
-//! How far a region is with what it owes the others.
+//! A region's outbound replication progress.
 
 use std::collections::BTreeSet;
 
@@ -10,33 +10,34 @@ use crate::leader::{Leader, Trouble, carry_out};
 use crate::receive::Table;
 use crate::upkeep::follow;
 
-/// What a partition takes before it tells its standing.
+/// The plan, clock and horizon that a partition applies before it reports its replication progress.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Word {
-    /// Of the plan.
+    /// The plan's revision.
     pub revision: u64,
-    /// The plan.
+    /// The replication plan.
     pub plan: Plan,
-    /// Its clock is to be here at least.
+    /// The partition advances its clock to at least this value.
     pub clock: Time,
     /// Every region has every write below this.
     pub horizon: Time,
 }
 
-/// Of a partition, or of all partitions of a region.
+/// The replication progress of a partition, or of all partitions of a region.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Standing {
     /// The highest clock.
     pub clock: Time,
     /// Every peer has every write from here with a stamp below this, and no later write gets such a stamp.
     pub delivered: Time,
-    /// Peers that wait for a copy.
+    /// Peers whose backfill is incomplete.
     pub filling: BTreeSet<MemberId>,
-    /// Whether nothing waits for any peer.
+    /// Whether nothing remains to be sent to any peer.
     pub is_drained: bool,
 }
 
-/// Takes the word, and tells the standing of the partition that has a position; and its last position.
+/// Applies the plan, clock and horizon to the partition that owns a hash position. Returns its replication progress and its last
+/// position.
 ///
 /// # Errors
 /// When the position is elsewhere, or the partition has no quorum.
@@ -92,10 +93,10 @@ pub async fn standing(
     Ok((standing, range.last))
 }
 
-/// The same of all partitions. Each says where it ends, so a split leaves none out.
+/// The combined replication progress of all partitions. Each reports where its range ends, so a split cannot hide one.
 ///
 /// # Errors
-/// When one of them does not answer.
+/// When a partition does not answer.
 pub async fn table_standing(table: &impl Table, word: &Word) -> Result<Standing, Trouble> {
     let (mut all, mut last) = table.standing_at(0, word).await?;
     while let Some(position) = last.checked_add(1) {

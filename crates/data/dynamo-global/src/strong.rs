@@ -14,15 +14,15 @@ use crate::leader::{Leader, Trouble, until};
 use crate::messages::{Ask, Reply};
 use crate::proposer::{Proposer, ask_all, first_reply};
 
-/// Longest time for the rounds of one write: shorter than a gateway waits.
+/// Timeout for all Paxos rounds of one write. It is shorter than the gateway's timeout.
 const ROUNDS_TIMEOUT: Duration = Duration::from_secs(4);
 /// A reader gives a writer two round trips and this to finish, before it does so itself.
 const WRITER_GRACE: Duration = Duration::from_millis(20);
 
-/// What became of a write.
+/// The outcome of a write in strong mode.
 #[derive(Debug)]
 pub enum Written {
-    /// Two regions have it.
+    /// The write is committed in two regions.
     Done(Box<WriteAnswer>),
     /// The newest version of the item does not allow it.
     Refused(WriteError),
@@ -34,12 +34,12 @@ pub enum Written {
 #[derive(Default)]
 struct Offers {
     answers: BTreeMap<Ballot, WriteAnswer>,
-    /// What the last of them was made from.
+    /// The lineage on which the last proposal was based.
     base: Lineage,
 }
 
 impl Offers {
-    /// The answer of the offer that went into a version.
+    /// The response of the proposal that a version's lineage includes, if any.
     fn within(&self, lineage: &Lineage) -> Result<Option<Written>, Trouble> {
         let first = self.answers.keys().next();
         let Some(own) = first.and_then(|first| {
@@ -57,7 +57,7 @@ impl Offers {
         Ok(Some(Written::Done(Box::new(answer.clone()))))
     }
 
-    /// Whether another write was chosen after all of them. Every later version is made from that one.
+    /// Whether another write was chosen after all of these proposals. Every later version is made from that one.
     fn are_beaten_by(&self, chosen: &Lineage) -> bool {
         self.answers
             .keys()
@@ -67,7 +67,7 @@ impl Offers {
     }
 }
 
-/// Makes one write, once.
+/// Performs one write in strong mode, at most once.
 ///
 /// # Errors
 /// When no second region answers in time, or the partition has another leader.

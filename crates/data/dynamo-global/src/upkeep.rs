@@ -1,4 +1,4 @@
-//! What the leader of a partition does by itself for a global table.
+//! Background work of a partition's leader for a global table.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,13 +13,13 @@ use crate::send::{Progress, Sender};
 use crate::slew::slew;
 use crate::strong::finish;
 
-/// Pause between two looks at plan and leadership.
+/// Interval for polling the plan and the leadership.
 const POLL_EVERY: Duration = Duration::from_millis(100);
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
-/// A ballot that stands for so long has lost its writer.
+/// A ballot that is pending for this long counts as abandoned by its writer.
 const ORPHANED_AFTER: Duration = Duration::from_secs(3);
 
-/// Has the partition take a plan, unless it has that or a later one.
+/// Applies a replication plan to the partition, unless it has that revision or a later one.
 ///
 /// # Errors
 /// When the partition has no quorum, or another leader.
@@ -36,7 +36,7 @@ pub fn has_work(sharing: &Sharing) -> bool {
     !sharing.peers.is_empty() || sharing.has_waste()
 }
 
-/// Sends to all peers and removes what nobody needs, until the plan or the leader changes.
+/// Replicates to all peers and purges obsolete rows, until the plan or the leader changes.
 ///
 /// # Errors
 /// When the partition has split or has no quorum. The next call goes on from its state.
@@ -117,7 +117,7 @@ async fn finish_orphans(leader: &impl Leader) -> Result<(), Trouble> {
     let mut before = BTreeSet::new();
     while partition.is_strong() {
         let now = BTreeSet::from_iter(partition.promises(&partition.spec().range.into())?.found);
-        // Without a second region these fail, and the next look finds them again. Senders report why.
+        // Without a second region these fail, and the next poll finds them again. Senders report why.
         join_all(
             now.intersection(&before)
                 .map(|(key, ballot)| finish(leader, key, *ballot)),

@@ -1,10 +1,10 @@
-//! The one way in which a request's text or values can be wrong.
+//! The validation error for a request's expressions and values.
 
 /// Why AWS would refuse the request with `ValidationException`; the message is AWS's, word for word.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct ValidationError {
-    /// What the caller reads.
+    /// The message returned to the client.
     pub message: String,
 }
 

@@ -1,7 +1,7 @@
 //! Attribute values on the wire: DynamoDB's JSON, `{"S":"x"}`, read and written without a tree in between.
 //!
-//! Owns what AWS says about a malformed value. Must not know which request a value stands in: a request is a serde
-//! struct with [`WireValue`], [`WireItem`] and [`WireValues`] in it, and its error goes through [`JsonError::from`].
+//! Owns AWS's error messages for a malformed value. Must not know which request a value belongs to: a request is a serde struct
+//! with [`WireValue`], [`WireItem`] and [`WireValues`] in it, and its error goes through [`JsonError::from`].
 
 mod read;
 mod sets;
@@ -17,12 +17,12 @@ use crate::value::{AttributeValue, Item};
 /// Levels that a value may have: a scalar has one, each list or map around it adds one.
 pub const NESTING_MAX: usize = 32;
 
-/// Marks, in the text of a serde error, words that are AWS's and of a `ValidationException`.
+/// Marks a message inside a serde error as the text of AWS's `ValidationException`.
 const VALIDATION: char = '\u{1}';
-/// The same for a `SerializationException`.
+/// Marks a message inside a serde error as the text of AWS's `SerializationException`.
 const SERIALIZATION: char = '\u{2}';
 
-/// Why JSON is no value.
+/// Why JSON could not be parsed as an attribute value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum JsonError {
     /// The value's shape is wrong: AWS answers `SerializationException` with these words.
@@ -37,7 +37,7 @@ pub enum JsonError {
 }
 
 impl From<serde_json::Error> for JsonError {
-    /// Finds AWS's words in an error of serde.
+    /// Extracts AWS's error message from a serde error.
     fn from(error: serde_json::Error) -> JsonError {
         let text = error.to_string();
         let place = format!(" at line {} column {}", error.line(), error.column());
@@ -63,7 +63,7 @@ fn serialization<E: de::Error>(words: &str) -> E {
 /// One attribute value from JSON.
 ///
 /// # Errors
-/// When it is malformed, with AWS's words.
+/// When it is malformed, with AWS's message.
 pub fn read_value(json: &[u8]) -> Result<AttributeValue, JsonError> {
     let WireValue(value) = serde_json::from_slice(json)?;
     Ok(value)
@@ -96,7 +96,7 @@ pub struct WireValue(pub AttributeValue);
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct WireItem(pub Item);
 
-/// `ExpressionAttributeValues`: values under placeholders, whose syntax is not looked at here.
+/// `ExpressionAttributeValues`: values under placeholders, whose syntax is not validated here.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct WireValues(pub Item);
 

@@ -1,4 +1,4 @@
-//! What the attributes of a key are, and what AWS says about an item or a key that does not fit.
+//! Key schemas, and validation of items and keys against them.
 //!
 //! Pure: which table a schema belongs to is not known here.
 
@@ -109,7 +109,7 @@ impl KeySchema {
     /// Checks a key as a request gives it: exactly the key attributes.
     ///
     /// # Errors
-    /// In AWS's words.
+    /// When the key is invalid, with AWS's message.
     pub fn check_key(&self, key: &Item) -> Result<(), ValidationError> {
         let fits =
             |(name, kind): (&str, ScalarType)| key.get(name).is_some_and(|v| kind.matches(v));
@@ -124,7 +124,7 @@ impl KeySchema {
     /// Checks the key attributes within a whole item.
     ///
     /// # Errors
-    /// In AWS's words.
+    /// When a key attribute is invalid, with AWS's message.
     pub fn check_item(&self, item: &Item) -> Result<(), ValidationError> {
         for (name, kind) in self.attributes() {
             let Some(value) = item.get(name) else {
@@ -143,10 +143,10 @@ impl KeySchema {
         self.check_contents(item)
     }
 
-    /// Checks this schema as that of the index `index`: what the item has of it must fit, and it need not have all.
+    /// Validates an item against the key schema of the index `index`. Key attributes may be absent, but those present must match.
     ///
     /// # Errors
-    /// In AWS's words.
+    /// When an index key attribute is invalid, with AWS's message.
     pub fn check_indexed(&self, index: &str, item: &Item) -> Result<(), ValidationError> {
         for (name, kind) in self.attributes() {
             let Some(value) = item.get(name) else {
@@ -168,7 +168,7 @@ impl KeySchema {
     /// As `check_filled`, of the index `index`.
     ///
     /// # Errors
-    /// In AWS's words.
+    /// When an index key attribute is empty, with AWS's message.
     pub fn check_indexed_filled(&self, index: &str, item: &Item) -> Result<(), ValidationError> {
         for (name, _) in self.attributes() {
             if let Some(empty) = item.get(name).and_then(empty_kind) {
@@ -190,7 +190,7 @@ impl KeySchema {
     /// Checks that no key attribute that is there is empty.
     ///
     /// # Errors
-    /// In AWS's words.
+    /// When a key attribute is empty, with AWS's message.
     pub fn check_filled(&self, item: &Item) -> Result<(), ValidationError> {
         for (name, _) in self.attributes() {
             if let Some(empty) = item.get(name).and_then(empty_kind) {
@@ -237,7 +237,7 @@ fn empty_kind(value: &AttributeValue) -> Option<&'static str> {
     }
 }
 
-/// What a key attribute counts for in its limit; numbers always fit.
+/// The bytes that a key attribute counts against the key size limit. Numbers always fit.
 fn limited_bytes(value: &AttributeValue) -> usize {
     match value {
         AttributeValue::S(text) => text.len(),

@@ -1,4 +1,4 @@
-//! Key values as bytes that sort as the values do and tell where they end.
+//! An order-preserving, self-delimiting encoding of key values.
 //!
 //! ```text
 //! S, B   each 00 as 00 FF, then 00 00
@@ -7,7 +7,7 @@
 //!        (a negative number: all after the tag inverted)
 //! ```
 //!
-//! So the bytes of several values, one after the other, sort as the row of values does.
+//! So concatenated encodings sort like the tuple of their values.
 
 use crate::number::Number;
 use crate::value::{AttributeValue, ScalarType};
@@ -20,7 +20,7 @@ const BIAS: i32 = 130;
 /// Pairs of digits in the longest number.
 const PAIRS_MAX: usize = 19;
 
-/// Why bytes are no key value.
+/// The bytes are not a valid encoded key value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("damaged key")]
 pub struct DamagedKey;

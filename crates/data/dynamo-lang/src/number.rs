@@ -196,7 +196,7 @@ impl FromStr for Number {
     }
 }
 
-/// The digits after the `e`. What is beyond every range is clamped: it overflows or underflows all the same.
+/// The digits after the `e`. An exponent beyond every range is clamped: it overflows or underflows all the same.
 fn parse_exponent(text: &str) -> Result<i64, NumberError> {
     let digits = text.strip_prefix(['-', '+']).unwrap_or(text);
     if digits.is_empty() || !digits.bytes().all(|b| b.is_ascii_digit()) {

@@ -25,7 +25,7 @@ pub fn check_name(name: &str) -> Result<(), ValidationError> {
 /// One step into a map or a list.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum PathStep {
-    /// The member of a map with this name.
+    /// The field of a map with this name.
     Field(String),
     /// The element of a list at this index, counted from 0.
     Index(usize),

@@ -7,9 +7,9 @@ use crate::value::{AttributeValue, Item};
 
 /// The most that one item may count for: 400 KB.
 pub const ITEM_BYTES_MAX: usize = 409_600;
-/// What a list or a map counts for, besides what is in it.
+/// The size overhead of a list or map.
 const DOCUMENT_BYTES: usize = 3;
-/// What each element of a list or a map adds to its own bytes.
+/// The size overhead of each element of a list or map.
 const ELEMENT_BYTES: usize = 1;
 
 /// The item's size: its attributes' names in UTF-8, and their values.

@@ -15,7 +15,7 @@ use quorate_dynamo_store::{
 
 /// Writes of each measurement.
 const WRITES: usize = 120_000;
-/// Items that they are of.
+/// The number of distinct items written.
 const ITEMS: usize = 60_000;
 
 fn main() {

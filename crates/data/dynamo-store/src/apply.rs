@@ -1,7 +1,8 @@
-//! Every replica's side: carries out effects, in the log's order.
+//! Applies effects on every replica, in log order.
 //!
-//! Invariants: the outcome depends on the effects alone, so all replicas have the same rows; the rows and the mark are
-//! written in one batch; an effect that cannot be read stops the partition, for skipping it would make replicas differ.
+//! Invariants: the outcome depends on the effects alone, so all replicas have the same rows; the rows and the applied log
+//! position are written in one batch; an effect that cannot be read stops the partition, for skipping it would make replicas
+//! differ.
 
 use std::io;
 
@@ -17,8 +18,8 @@ use crate::spec::position_of;
 use crate::work::Work;
 
 impl Partition {
-    /// Applies effects and notes `mark`, all at once. Gives for each effect the bytes of its [`Outcome`]. Not synced:
-    /// see [`crate::Store::flush`]. With the mark that is noted already nothing is done.
+    /// Atomically applies effects and records `mark`, the applied log position. Returns each effect's encoded [`Outcome`]. Does
+    /// not fsync: see [`crate::Store::flush`]. Does nothing if that mark is already recorded.
     ///
     /// # Errors
     /// When an effect is damaged or the database fails; the partition is stopped then.
@@ -112,7 +113,7 @@ impl Work<'_> {
         Ok(Outcome::Applied)
     }
 
-    /// Writes an item and what follows from it.
+    /// Writes an item and its derived rows.
     pub(crate) fn write(&mut self, write: WriteEffect) -> Result<(), StoreError> {
         self.count(&write);
         self.write_collection(&write)?;
@@ -175,7 +176,7 @@ impl Work<'_> {
         Ok(key.len() - rest.len())
     }
 
-    /// Writes index rows, outbox entries and the expiry of an item.
+    /// Writes index rows, outbox entries and the TTL entry of an item.
     fn write_derived(&mut self, write: &WriteEffect) -> Result<(), StoreError> {
         let record = match &write.image {
             Some(image) => Some(record::decode_record(&image.0)?),

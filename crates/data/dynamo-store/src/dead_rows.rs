@@ -77,7 +77,7 @@ impl Shared {
         Ok(fence)
     }
 
-    /// Whether rewriting the files is worth its cost.
+    /// Whether a major compaction is worth its cost.
     pub(crate) fn has_much_waste(&self) -> bool {
         let tree = &self.rows.raw().tree;
         let in_memory = self
@@ -92,7 +92,7 @@ impl Shared {
         is_much || self.dead.are_in_the_way.load(Ordering::Relaxed)
     }
 
-    /// Rewrites all files without their dead rows. False if the disk may have no room for that.
+    /// Compacts all files to drop tombstones. False if the disk may lack the space.
     pub(crate) fn drop_dead_rows(&self) -> Result<bool, StoreError> {
         self.dead.removed.store(0, Ordering::Relaxed);
         self.rows.raw().rotate_memtable_and_wait()?;

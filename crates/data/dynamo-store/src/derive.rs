@@ -1,4 +1,4 @@
-//! What follows from an item: its rows in indexes, and when it expires. Pure.
+//! Derives an item's index rows and TTL. Pure.
 
 use quorate_dynamo_lang::key_codec::encode_into;
 use quorate_dynamo_lang::{AttributeValue, EncodedKey, Item, KeySchema, value_bytes};
@@ -6,7 +6,7 @@ use quorate_dynamo_lang::{AttributeValue, EncodedKey, Item, KeySchema, value_byt
 use crate::record::{self, Record};
 use crate::spec::{GlobalIndex, IndexProjection, LocalIndex, PartitionSpec, row_key};
 
-/// The part of items that an index holds.
+/// An index's projection of items.
 pub(crate) struct View<'a> {
     projection: &'a IndexProjection,
     keys: Vec<&'a str>,

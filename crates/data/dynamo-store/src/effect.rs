@@ -1,8 +1,8 @@
-//! What the log carries: effects, decided by the leader, carried out by every replica.
+//! The entries of a partition's Raft log: effects, which the leader evaluates and every replica applies.
 //!
-//! An effect says what the rows are afterwards, not how to compute it: applying one twice from the same state gives the
-//! same state. What depends on the state before (counters, positions in the outbox) reads it from rows that are written
-//! in the same batch as the mark.
+//! An effect says what the rows are afterwards, not how to compute it: applying one twice from the same state gives the same
+//! state. State-dependent values (counters, outbox positions) are read from rows that are written in the same batch as the
+//! applied log position.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,7 @@ use crate::record;
 use crate::sharing::ShareEffect;
 use crate::spec::{GlobalIndex, PartitionId, SourceId, TxnId, position_of};
 
-/// One effect. The bytes of those that a caller makes itself come from [`Effect::encode`].
+/// One state change in a partition's Raft log. Callers serialize their own with [`Effect::encode`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Effect {
@@ -21,80 +21,80 @@ pub enum Effect {
     Write(WriteEffect),
     /// Items locked for a transaction; made by `prepare`.
     Prepare(PrepareEffect),
-    /// The transaction's writes take place. Logs of format 1 have this in place of `CommitAt`.
+    /// Commits a prepared transaction. Logs of format 1 have this in place of `CommitAt`.
     Commit {
-        /// Which.
+        /// The transaction to commit.
         txn: TxnId,
     },
-    /// The transaction's writes are forgotten.
+    /// Aborts a prepared transaction.
     Abort {
-        /// Which.
+        /// The transaction to abort.
         txn: TxnId,
     },
-    /// Entries of the outbox have arrived at their indexes.
+    /// Removes outbox entries that their GSIs have confirmed.
     TrimOutbox {
-        /// The last of them.
+        /// The last sequence number to remove.
         upto: u64,
     },
-    /// Entries for an index partition, in their order; those that came before are passed over.
+    /// Ordered entries for a GSI partition. Entries that were already applied are skipped.
     IndexBatch {
-        /// Who sends them.
+        /// The base partition that sends the entries.
         source: SourceId,
-        /// What `outbox` gave, or those of it that belong to this partition.
+        /// The entries from `outbox` that belong to this partition.
         entries: Vec<OutboxEntry>,
     },
     /// Batches of this source with a lower generation are refused from here on.
     Fence {
-        /// The source.
+        /// The base partition and its lowest accepted generation.
         source: SourceId,
     },
     /// The partition gives the upper part of its range to another.
     Split {
-        /// The first position of the other.
+        /// The first hash position of the new partition.
         at: u64,
-        /// The other.
+        /// The new partition, which takes the upper part.
         right: PartitionId,
-        /// How many items it gets, as the leader measured.
+        /// The new partition's item count, as the leader measured it.
         right_items: u64,
-        /// How many bytes.
+        /// The new partition's size in bytes.
         right_bytes: u64,
     },
-    /// Other global indexes, another expiry attribute. Refused while a transaction is prepared.
+    /// Sets the GSIs and the TTL attribute. Refused while a transaction is prepared.
     SetIndexes {
         /// All global indexes.
         global_indexes: Vec<GlobalIndex>,
-        /// The expiry attribute.
+        /// The TTL attribute.
         ttl_attribute: Option<String>,
     },
-    /// Puts items that are there into the outbox for one index. Answers where to go on.
+    /// Adds existing items to the outbox for one GSI. Returns the row at which to resume.
     Backfill {
         /// The index.
         index: u16,
-        /// Behind which row; none for the first.
+        /// The row to resume after; none at the start.
         after: Option<Vec<u8>>,
         /// How many items at most.
         limit: u32,
     },
     /// As `Commit`, with the stamp that the transaction has in all its partitions.
     CommitAt {
-        /// Which.
+        /// The transaction to commit.
         txn: TxnId,
-        /// The stamp.
+        /// The commit timestamp.
         stamp_ms: u64,
     },
-    /// Other taps, unless the partition knows of a later list.
+    /// Sets the change consumers, unless the partition has a later revision of the list.
     SetTaps {
-        /// All taps of the table.
+        /// All change consumers of the table.
         taps: Taps,
         /// Later writes have no stamp below this.
         clock_ms: u64,
     },
     /// Removes some of the changes that no tap needs.
     Release {
-        /// Taps that no longer need what lies before a place.
+        /// For each consumer, the sequence number below which it needs no changes.
         taps: Vec<(TapId, Sequence)>,
     },
-    /// Something about a global table.
+    /// An effect of global table replication.
     Share(ShareEffect),
 }
 
@@ -109,14 +109,14 @@ pub struct WriteEffect {
     pub(crate) revision: u32,
     pub(crate) old_bytes: Option<u32>,
     pub(crate) new_bytes: u32,
-    /// What the item collection grows by.
+    /// The change in the item collection's size, in bytes.
     pub(crate) collection_delta: i64,
     /// Local indexes whose rows change.
     pub(crate) local: Vec<RowChange>,
     /// Global indexes whose rows change.
     pub(crate) global: Vec<RowChange>,
     pub(crate) old_expiry: Option<u64>,
-    /// Deleted by the service, because it expired.
+    /// Whether this is a TTL deletion.
     pub(crate) by_service: bool,
 }
 
@@ -130,7 +130,7 @@ impl WriteEffect {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RowChange {
     pub(crate) index: u16,
-    /// A row that goes.
+    /// The index row to delete.
     pub(crate) gone: Option<Bytes>,
     /// Whether the item, as it is afterwards, is put.
     pub(crate) put: bool,
@@ -155,7 +155,7 @@ pub(crate) struct TxnRecord {
 /// One change for a global index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutboxEntry {
-    /// Its place in the outbox; grows.
+    /// The entry's increasing sequence number in the outbox.
     pub sequence: u64,
     /// The index that it is for.
     pub index: u16,
@@ -172,7 +172,7 @@ impl OutboxEntry {
         position_of(&self.row.0).unwrap_or(0)
     }
 
-    /// Whether the row goes; otherwise it is put.
+    /// Whether the row is deleted; otherwise it is put.
     #[must_use]
     pub fn is_removal(&self) -> bool {
         self.image.is_none()
@@ -200,27 +200,27 @@ impl Effect {
         record::decode(bytes, "effect")
     }
 
-    /// Whether this deletes an item because it expired: the service's own doing, not a user's.
+    /// Whether this is a TTL deletion.
     #[must_use]
     pub fn is_expiry(&self) -> bool {
         matches!(self, Effect::Write(write) if write.by_service)
     }
 }
 
-/// What applying one effect came to. The same on every replica.
+/// The result of applying one effect. The same on every replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     /// Done.
     Applied,
     /// Nothing was left to do.
     Ignored,
-    /// A key is not in the range any more: the caller looks for the partition again.
+    /// A key is not in the range any more: the caller routes the request again.
     WrongPartition,
     /// The indexes changed after it was evaluated: the caller evaluates again.
     Stale,
     /// Not possible in this state: a locked item, a split outside the range, a fenced source.
     Refused,
-    /// Done up to this row; none at the end.
+    /// A backfill reached this row; none at the end.
     Next(Option<Vec<u8>>),
 }
 
@@ -232,7 +232,7 @@ impl Outcome {
     /// Reads an element of what `apply` returned.
     ///
     /// # Errors
-    /// When it is none.
+    /// When the bytes are not a valid outcome.
     pub fn decode(bytes: &[u8]) -> Result<Outcome, StoreError> {
         postcard::from_bytes(bytes).map_err(|_| StoreError::Damaged("outcome"))
     }

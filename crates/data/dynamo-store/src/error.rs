@@ -1,4 +1,4 @@
-//! What can go wrong in a store.
+//! The errors of a store.
 
 use quorate_dynamo_lang::{Item, ValidationError};
 
@@ -19,7 +19,7 @@ pub enum StoreError {
     /// An earlier failure stopped this partition.
     #[error("the partition was stopped by an earlier failure")]
     Poisoned,
-    /// A snapshot's reading did not end: the partition has no state and waits for another snapshot.
+    /// A snapshot install was interrupted: the partition has no state and waits for another snapshot.
     #[error("the partition is being loaded")]
     Loading,
     /// Another partition of the table on this node holds part of the range.
@@ -31,7 +31,7 @@ pub enum StoreError {
     /// The caller's latch does not cover a key that it writes.
     #[error("a key is written without its latch")]
     NotLatched,
-    /// A version from another region came to a partition that knows of none.
+    /// A replicated write reached a partition that is not part of a global table.
     #[error("the partition does not belong to a global table")]
     NotShared,
 }
@@ -62,10 +62,10 @@ pub enum ReadError {
 /// Why a write was not evaluated.
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
-    /// The condition does not hold for what is there.
+    /// The condition is false for the current item.
     #[error("the condition does not hold")]
     ConditionFailed {
-        /// The item that is there.
+        /// The current item.
         old: Option<Item>,
     },
     /// AWS's `ValidationException`; an item that is too large among them.
@@ -77,7 +77,7 @@ pub enum WriteError {
     /// The key's hash position is not in this partition's range.
     #[error("the key belongs to another partition")]
     WrongPartition,
-    /// Writes of the item are on their way that this one cannot follow on: wait until they have arrived.
+    /// The item has in-flight writes that this one cannot be pipelined behind. Wait until they are applied.
     #[error("writes to the item are in progress")]
     OnTheirWay,
     /// The item collection would pass its limit.

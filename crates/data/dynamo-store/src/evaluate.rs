@@ -1,4 +1,4 @@
-//! The leader's side: what a write does, given what is there.
+//! Evaluates a write against the current state, on the leader.
 //!
 //! Reads the partition's state and writes nothing. The caller holds the latch of the key, so that nothing changes
 //! between here and the effect's application.
@@ -23,8 +23,8 @@ use crate::write::{Evaluated, IndexUnits, WriteAnswer, WriteOp};
 const UNIT_BYTES: usize = 1_024;
 
 impl Partition {
-    /// Evaluates a write at `now_ms` against what is there. Nothing is written: the effect is to be proposed, and the
-    /// latch to be held until it is applied or known to be lost.
+    /// Evaluates a write at `now_ms` against the current state. Nothing is written: the effect is to be proposed, and the latch
+    /// to be held until it is applied or known to be lost.
     ///
     /// # Errors
     /// When the write is refused, belongs elsewhere, or the store failed.
@@ -37,11 +37,11 @@ impl Partition {
         self.evaluate_on(Basis::Stored, now_ms, op, latch)
     }
 
-    /// As `evaluate`, on what is expected of the item in `epoch` (see `expect`). A refusal, too, then counts only if what
-    /// was expected comes to pass.
+    /// As `evaluate`, against the item's image after the in-flight writes of `epoch` (see `expect`). Even a rejection is then
+    /// valid only if those writes commit.
     ///
     /// # Errors
-    /// As `evaluate`; `OnTheirWay` when the indexes changed since what is expected was evaluated.
+    /// As `evaluate`; `OnTheirWay` when the indexes changed since the in-flight write was evaluated.
     pub fn evaluate_after(
         &self,
         epoch: u64,
@@ -87,7 +87,7 @@ impl Partition {
     }
 }
 
-/// What one evaluation looks at.
+/// The context in which a write is evaluated.
 pub(crate) struct Evaluation<'a> {
     pub(crate) inner: &'a Inner,
     pub(crate) state: &'a State,
@@ -97,16 +97,16 @@ pub(crate) struct Evaluation<'a> {
     pub(crate) basis: Basis<'a>,
 }
 
-/// What counts as the item before a write.
+/// The item image against which a write is evaluated.
 #[derive(Clone, Copy)]
 pub(crate) enum Basis<'a> {
     Stored,
-    /// What writes of this epoch that are on their way will have made of it.
+    /// The image after this epoch's in-flight writes.
     Expected(u64),
     Given(Option<&'a Image>),
 }
 
-/// What came of one operation.
+/// The result of evaluating one operation.
 pub(crate) struct OneWrite {
     pub(crate) key: ItemKey,
     pub(crate) write: Option<WriteEffect>,
@@ -377,7 +377,7 @@ struct IndexRows<'a> {
     old: Option<&'a Item>,
     new: Option<&'a Item>,
     units: &'a mut Vec<IndexUnits>,
-    /// What the rows grow by, together.
+    /// The total change in the index rows' size.
     delta: i64,
 }
 

@@ -1,8 +1,8 @@
-//! What writes that are on their way will have made of items, so that the next write of an item need not wait for them.
+//! Item images after in-flight writes, so that writes to one item can be pipelined.
 //!
-//! A write that follows on an expected image is right only if the one before it comes first in the log and is not lost
-//! alone. The caller sees to it: it proposes in the order of evaluation, within one term of the leader, in which a lost
-//! command takes all later ones with it. The *epoch* names that term; what another term expected is of no account.
+//! A write that follows on an expected image is right only if the one before it comes first in the log and is not lost alone. The
+//! caller sees to it: it proposes in the order of evaluation, within one term of the leader, in which a lost command takes all
+//! later ones with it. The *epoch* names that term; images from other terms are ignored.
 //!
 //! Invariant: an image is expected until its command is applied or its term is known to be over.
 
@@ -24,7 +24,7 @@ pub(crate) struct Image {
     pub(crate) stored: Option<Bytes>,
 }
 
-/// The expected images of one partition.
+/// One partition's item images after its in-flight writes.
 #[derive(Debug, Default)]
 pub(crate) struct Images {
     by_key: Mutex<HashMap<Vec<u8>, Image>>,
@@ -63,7 +63,7 @@ impl Images {
     }
 }
 
-/// An image that is expected for as long as this is held.
+/// A guard that keeps an in-flight write's image registered until it is dropped.
 #[derive(Debug)]
 pub struct Expected {
     images: Arc<Images>,

@@ -1,4 +1,4 @@
-//! Between a base partition and its global indexes: the outbox here, batches there.
+//! GSI propagation: the base partition's outbox, and the batches that index partitions apply.
 //!
 //! A base partition's entries leave in their order. An index partition keeps, for each source, the last sequence that
 //! it applied and the lowest generation that it takes. So a batch that comes twice, or from before a split, does nothing.
@@ -17,7 +17,7 @@ use crate::work::Work;
 /// Entries that one trim removes at most; a sender trims more often than that many come together.
 const TRIM_MAX: usize = 65_536;
 
-/// What is known of a source.
+/// A GSI partition's deduplication state for one base partition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Arrived {
     generation: u32,
@@ -139,7 +139,7 @@ impl Work<'_> {
         Ok(Outcome::Applied)
     }
 
-    /// Takes an entry, unless the row is of a later write: after a split a source can send what another one sent.
+    /// Applies an entry, unless the row is of a later write: after a split a source can send what another one sent.
     fn take(&mut self, entry: OutboxEntry) -> Result<(), StoreError> {
         let row = layout::row(self.spec().table, Space::Items, &entry.row.0);
         if let Some(bytes) = self.get(&row)? {

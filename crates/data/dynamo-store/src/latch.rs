@@ -29,15 +29,16 @@ pub(crate) struct LatchTable {
     held: Arc<Held>,
 }
 
-/// The right to evaluate writes of some keys. Held until their proposals are applied, or known to have failed.
+/// An exclusive in-memory lock for evaluating writes to some keys. Held until their proposals are applied, or known to have
+/// failed.
 #[derive(Debug)]
 pub struct Latch {
-    // Before the entries: a guard keeps its mutex counted.
+    // Declared before the entries, to drop first: a guard holds a reference to its mutex.
     guards: Vec<OwnedMutexGuard<()>>,
     entries: Vec<Entry>,
 }
 
-/// Interest in a key's mutex.
+/// A holder's or waiter's reference to a key's mutex.
 #[derive(Debug)]
 struct Entry {
     hash: u64,
@@ -48,7 +49,7 @@ struct Entry {
 impl Drop for Entry {
     fn drop(&mut self) {
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
-        // The table's and this one: nobody else waits, and nobody can come while the table is locked.
+        // Only the table's reference and this one are left: nobody else waits, and nobody can come while the table is locked.
         if Arc::strong_count(&self.mutex) == 2 {
             held.remove(&self.hash);
         }
@@ -64,7 +65,7 @@ impl Drop for Latch {
 impl LatchTable {
     pub(crate) async fn lock(&self, keys: &[ItemKey]) -> Result<Latch, LatchTimeout> {
         let mut hashes: Vec<u64> = keys.iter().map(|key| xxh3_64(&key.0)).collect();
-        // In one order, so that two requests never wait for each other.
+        // Lock in sorted order to avoid deadlocks.
         hashes.sort_unstable();
         hashes.dedup();
         tokio::time::timeout(WAIT_MAX, self.lock_all(&hashes))

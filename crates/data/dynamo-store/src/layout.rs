@@ -20,8 +20,8 @@
 //! 03 [partition 8] [sequence 8]              a write that waits for other regions (format 3)
 //! ```
 //!
-//! Items stand by table and position, not by partition: a split moves none. All is in one keyspace because the database
-//! flushes each keyspace by itself: a mark in a second one could outlive the rows that it speaks of.
+//! Items are keyed by table and position, not by partition: a split moves none. All is in one keyspace because the database
+//! flushes each keyspace by itself: an applied log position in a second one could outlive the rows that it covers.
 
 use quorate_dynamo_lang::key_codec::after_prefix;
 
@@ -54,7 +54,7 @@ pub(crate) enum Space {
 }
 
 impl Space {
-    /// Those that every table may have, and whose rows begin with a position.
+    /// The row kinds that every table may have, and whose keys begin with a hash position.
     pub(crate) const BY_POSITION: [Space; 6] = [
         Space::Items,
         Space::Locks,
@@ -81,7 +81,7 @@ impl Space {
     }
 }
 
-/// What all rows of the space start with.
+/// The key prefix of a table's rows of one kind.
 pub(crate) fn space(table: TableKey, space: Space) -> Vec<u8> {
     let mut out = Vec::with_capacity(64);
     out.push(ROWS);
@@ -97,7 +97,7 @@ pub(crate) fn row(table: TableKey, kind: Space, key: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The row that says when the item of `key` expires.
+/// The key of the TTL index row for the item of `key`.
 pub(crate) fn expiry_row(table: TableKey, expiry_s: u64, key: &[u8]) -> Vec<u8> {
     let mut out = space(table, Space::Expiry);
     out.extend_from_slice(&expiry_s.to_be_bytes());
@@ -165,7 +165,7 @@ pub(crate) fn change_log_row(id: PartitionId) -> Vec<u8> {
     of_partition(id, CHANGE_LOG, &[])
 }
 
-/// Apart from the rows about partitions, which each start reads through.
+/// The key prefix of a partition's change log. It is separate from the partition metadata, which each startup scans.
 pub(crate) fn changes(id: PartitionId) -> Vec<u8> {
     [&[CHANGES][..], &id.0.to_be_bytes()].concat()
 }
@@ -186,7 +186,7 @@ pub(crate) fn queue_row(id: PartitionId, sequence: Sequence) -> Vec<u8> {
     [&queue(id)[..], &sequence.0.to_be_bytes()].concat()
 }
 
-/// What all rows about partitions start with.
+/// The key prefix of all partition metadata rows.
 pub(crate) fn partitions() -> [u8; 1] {
     [PARTITIONS]
 }

@@ -3,8 +3,8 @@
 //! A node has one [`Store`], and in it a [`Partition`] for each replica that it holds. The leader *evaluates* a write
 //! under a latch against its own state, which gives an effect; every replica *applies* effects in the log's order.
 //!
-//! Owns the layout on disk, what an effect means, secondary indexes, locks of transactions and expiry. Must not know of
-//! Raft, of HTTP, of other partitions, or of a clock: time comes with each call.
+//! Owns the layout on disk, what an effect means, secondary indexes, locks of transactions and TTL. Must not know of Raft, of
+//! HTTP, of other partitions, or of a clock: time comes with each call.
 //!
 //! ```text
 //!   WriteOp ── evaluate (leader, under a latch) ──▶ effect bytes ── the replicated log ──▶ apply (every replica)

@@ -1,12 +1,12 @@
-//! DynamoDB's limits that a test cannot reach as they are.
+//! DynamoDB's limits that are configurable, because tests cannot reach their real values.
 
 /// The most bytes of an item collection in a table with local indexes: 10 GB.
 const COLLECTION_BYTES_MAX: u64 = 10 * 1_024 * 1_024 * 1_024;
 /// The most bytes of items that one page of a query or a scan reads: 1 MB.
 const PAGE_BYTES_MAX: u64 = 1_024 * 1_024;
-/// Not DynamoDB's: the receiver's own writes wait behind such a page.
+/// Items in one page of cross-region replication. Our own limit: the receiver's writes wait behind each page.
 const SHARED_PAGE_ITEMS: usize = 500;
-/// Not DynamoDB's: walking over so many takes a tenth of a second or so.
+/// Tombstones that one page may skip. Our own limit: skipping this many takes about 0.1 s.
 const PAGE_DEAD_ROWS: usize = 100_000;
 
 /// Limits of a store. The default is DynamoDB's.

@@ -1,4 +1,5 @@
-//! What many changes come to, one for each item. On disk, as a day's changes need not fit into memory; nothing is synced.
+//! Collapses many changes into one net change for each item. On disk, as a day's changes may not fit into memory; nothing is
+//! fsynced.
 
 use std::path::Path;
 
@@ -29,7 +30,7 @@ impl NetChanges {
         Ok(NetChanges { rows, _db: db })
     }
 
-    /// Adds the next change of an item. The item's first change keeps saying what it was before.
+    /// Adds the next change of an item. The old image of its first change is kept.
     ///
     /// # Errors
     /// When the disk fails.

@@ -1,4 +1,4 @@
-//! Pages: what of a row of rows is read, counted, filtered and answered.
+//! Reads, counts, filters and projects one page of a query or scan.
 
 use std::ops::Range;
 
@@ -28,16 +28,16 @@ pub enum IndexRef {
     Local(u16),
 }
 
-/// What is wanted of the rows that are read.
+/// The limits, filter and projection of a query or scan.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Wanted {
     /// The most rows to read, before the filter.
     pub limit: Option<u32>,
     /// Bytes after which no further row is read; a page's limit if none is given.
     pub bytes_max: Option<u64>,
-    /// Which of them to answer.
+    /// The filter on the rows read.
     pub filter: Option<Condition>,
-    /// Which parts of those.
+    /// The projection of the returned items.
     pub projection: Option<Projection>,
     /// Only how many, no items.
     pub count_only: bool,

@@ -33,7 +33,7 @@ pub(crate) struct Shared {
     pub(crate) dead: Arc<DeadRows>,
 }
 
-/// What changes with few effects.
+/// Partition metadata that rarely changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Described {
     pub(crate) spec: PartitionSpec,
@@ -45,7 +45,7 @@ pub(crate) struct Described {
     pub(crate) fences: Vec<SourceId>,
 }
 
-/// Whether there is a state.
+/// Whether the partition's stored state is usable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Status {
     Serving,
@@ -55,7 +55,7 @@ pub(crate) enum Status {
     Removing,
 }
 
-/// What changes with every batch.
+/// Partition metadata that changes with every batch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Head {
     pub(crate) status: Status,
@@ -69,10 +69,10 @@ pub(crate) struct Head {
     pub(crate) outbox_floor: u64,
     /// Keys that transactions hold.
     pub(crate) locks: u64,
-    /// Stored in a row of its own, which a partition that was never tapped does not have.
+    /// The change log's metadata. It has its own row, which exists only once the partition has had a change consumer.
     #[serde(skip)]
     pub(crate) log: ChangeLog,
-    /// Likewise, for a partition of a global table.
+    /// The global table state. It has its own row, which exists only for a global table.
     #[serde(skip)]
     pub(crate) sharing: Sharing,
 }
@@ -94,7 +94,7 @@ impl Head {
     }
 }
 
-/// What readers and evaluations see.
+/// The partition state visible to reads and write evaluation.
 #[derive(Debug)]
 pub(crate) struct State {
     pub(crate) described: Arc<Described>,
@@ -144,7 +144,7 @@ pub struct PartitionStats {
     pub locks: u64,
 }
 
-/// What one key's row is at one moment.
+/// A consistent read of one key.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ReadItem {
     /// The item.
@@ -186,7 +186,7 @@ impl Partition {
         self.inner.id
     }
 
-    /// What it is at this moment.
+    /// The partition's current specification.
     #[must_use]
     pub fn spec(&self) -> PartitionSpec {
         self.inner.state().described.spec.clone()
@@ -208,7 +208,7 @@ impl Partition {
         self.inner.state().described.fences.clone()
     }
 
-    /// Whether the key is in its range at this moment.
+    /// Whether the key is currently in the partition's range.
     #[must_use]
     pub fn holds(&self, key: &ItemKey) -> bool {
         self.inner.state().spec().range.contains(key.position())
@@ -229,7 +229,7 @@ impl Partition {
         Ok(self.inner.state().head.mark.clone().map(|mark| mark.0))
     }
 
-    /// Whether a snapshot's reading did not end: there is no state until another one is read.
+    /// Whether a snapshot install is incomplete. The partition has no state until one completes.
     #[must_use]
     pub fn is_loading(&self) -> bool {
         self.inner.state().head.status == Status::Loading
@@ -258,7 +258,7 @@ impl Partition {
         spec.item_key(item).ok_or(ReadError::WrongPartition)
     }
 
-    /// Waits for the right to write these keys, in one order over all requests and for a bounded time.
+    /// Latches these keys for writing, in a global order and with a timeout.
     ///
     /// # Errors
     /// When others hold a key for too long.
@@ -266,7 +266,7 @@ impl Partition {
         self.inner.latches.lock(keys).await
     }
 
-    /// Waits for the right to offer other regions a version of an item. Their own versions of it are taken meanwhile.
+    /// Takes the latch for proposing a version of an item to other regions. Their own versions are still applied meanwhile.
     ///
     /// # Errors
     /// As `latch`.
@@ -274,15 +274,15 @@ impl Partition {
         self.inner.turns.lock(std::slice::from_ref(key)).await
     }
 
-    /// Has the next writes of `key` evaluated on what `evaluated` makes of it, in the same epoch; for as long as what is
-    /// returned is held. To be called under the key's latch, before the effect is proposed.
+    /// Makes later writes of `key` in the same epoch evaluate against the result of `evaluated`, while the returned guard lives.
+    /// Call it under the key's latch, before proposing the effect.
     #[must_use]
     pub fn expect(&self, key: &ItemKey, epoch: u64, evaluated: &mut Evaluated) -> Option<Expected> {
         let (revision, stored) = evaluated.image.take()?;
         Some(self.inner.images.expect(key, epoch, revision, stored))
     }
 
-    /// Whether writes of one of the keys are on their way.
+    /// Whether writes of one of the keys are in flight.
     #[must_use]
     pub fn expects(&self, keys: &[ItemKey]) -> bool {
         keys.iter().any(|key| self.inner.images.of(key).is_some())
@@ -296,7 +296,7 @@ impl Partition {
         Ok(self.read(key)?.item)
     }
 
-    /// The item of a key, its version, and whether a transaction holds it: all of one moment.
+    /// The item of a key, its version, and whether a transaction holds it: all from one snapshot.
     ///
     /// # Errors
     /// As `get`.
@@ -353,7 +353,7 @@ impl Inner {
         *state = Arc::new(State { described, head });
     }
 
-    /// The right to write batches.
+    /// Takes the lock that serializes write batches.
     pub(crate) fn applying(&self) -> MutexGuard<'_, ()> {
         self.applying.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -383,7 +383,7 @@ impl Inner {
         })
     }
 
-    /// What the database answered, as bytes.
+    /// Converts the result of a database lookup to bytes.
     pub(crate) fn found(
         &self,
         answer: fjall::Result<Option<Vec<u8>>>,

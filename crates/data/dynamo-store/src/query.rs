@@ -17,15 +17,15 @@ use crate::spec::{PartitionSpec, position_of};
 /// A query of one page.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct QueryPlan {
-    /// Which rows.
+    /// The table or LSI to read.
     pub index: IndexRef,
-    /// Those of one hash key, and of which range keys.
+    /// The key condition: one hash key, and a range of sort keys.
     pub condition: KeyCondition,
     /// In rising order.
     pub forward: bool,
-    /// Behind this row: the `last` of the page before.
+    /// The exclusive start key: the previous page's `last`.
     pub start: Option<Item>,
-    /// What of them.
+    /// The limits, filter and projection.
     pub wanted: Wanted,
 }
 
@@ -81,7 +81,7 @@ impl Partition {
     }
 }
 
-/// Where the rows stand that fulfil the key condition.
+/// The range of row keys that satisfies the key condition.
 fn rows_of(spec: &PartitionSpec, plan: &QueryPlan) -> Result<Range<Vec<u8>>, ReadError> {
     let space = page::space_of(spec, plan.index)?;
     let condition = &plan.condition;

@@ -10,7 +10,7 @@ use crate::spec::{HashRange, PartitionId, PartitionSpec, position_of};
 /// Rows that are removed or written in one batch.
 const BATCH_ROWS: usize = 4_096;
 
-/// The bounds of the row ranges that hold the rows of the range, but for those that expire.
+/// The key ranges that hold a hash range's rows, except for the TTL index.
 pub(crate) fn bounds(spec: &PartitionSpec, range: HashRange) -> Vec<(Vec<u8>, Vec<u8>)> {
     let local = spec.local_indexes.iter().map(|i| Space::Local(i.id));
     Space::BY_POSITION
@@ -20,8 +20,7 @@ pub(crate) fn bounds(spec: &PartitionSpec, range: HashRange) -> Vec<(Vec<u8>, Ve
         .collect()
 }
 
-/// Calls `each` with every row of the range at one moment. The rows about expiry stand by time, so all of the table's
-/// are looked at.
+/// Calls `each` with every row of the range, from one snapshot. The TTL index is ordered by time, so all of it is scanned.
 pub(crate) fn for_each(
     shared: &Shared,
     moment: &Snapshot,
@@ -65,7 +64,7 @@ pub(crate) fn remove_range(
     Ok(batch.commit()?)
 }
 
-/// Removes the rows that are the partition's own and not the table's, but for what it is and its head.
+/// Removes the partition's metadata rows, except for its specification and its head.
 pub(crate) fn remove_own(shared: &Shared, id: PartitionId) -> Result<(), StoreError> {
     let mut batch = shared.db.batch();
     for prefix in own_prefixes(id) {
@@ -92,7 +91,7 @@ pub(crate) fn own_prefixes(id: PartitionId) -> [Vec<u8>; 7] {
     ]
 }
 
-/// Removes a partition: its rows, and last that it is there.
+/// Removes a partition: its rows, and last the record of its existence.
 pub(crate) fn remove_partition(
     shared: &Shared,
     id: PartitionId,

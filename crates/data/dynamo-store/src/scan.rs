@@ -12,13 +12,13 @@ use crate::spec::HashRange;
 /// A scan of one page.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ScanPlan {
-    /// Which rows.
+    /// The table or LSI to read.
     pub index: IndexRef,
-    /// Of which positions; the part that this partition has of them is read.
+    /// The hash range to scan, intersected with this partition's range.
     pub range: HashRange,
-    /// Behind this row: the `last` of the page before. A row of a lower position than the range is no hindrance.
+    /// The exclusive start key: the previous page's `last`. It may lie before the range.
     pub start: Option<Item>,
-    /// What of them.
+    /// The limits, filter and projection.
     pub wanted: Wanted,
 }
 

@@ -1,4 +1,4 @@
-//! A partition as a stream of bytes: written at one moment, read in place of what is there.
+//! Raft snapshots of a partition: a consistent byte stream whose install replaces the existing state.
 //!
 //! ```text
 //! "QDPS"  version 1 to 3   frames   0 (4 bytes)   XXH3 of all before (8 bytes)
@@ -6,8 +6,8 @@
 //! the first frame: what the partition is, and its head; the others: rows, each key and value behind its length (4)
 //! ```
 //!
-//! Invariant: from the first row that is removed to the last that is written the head on disk says that the partition is
-//! being loaded. A reading that does not end leaves a partition without a state, which asks for another snapshot.
+//! Invariant: from the first row that is removed to the last that is written the head on disk says that the partition is being
+//! loaded. An interrupted install leaves a partition without a state, which asks for another snapshot.
 
 use std::io::{self, Read, Write};
 use std::sync::Arc;
@@ -28,9 +28,9 @@ use crate::spec::{PartitionSpec, position_of};
 
 const MAGIC: [u8; 4] = *b"QDPS";
 const VERSION: u8 = 1;
-/// The same, with rows of changes among the others.
+/// The snapshot format that includes change log rows.
 const VERSION_TAPPED: u8 = 2;
-/// The same, with rows of a global table.
+/// The snapshot format that also includes a global table's rows.
 const VERSION_SHARED: u8 = 3;
 /// Bytes after which a frame is written.
 const FRAME_BYTES: usize = 256 * 1_024;
@@ -38,7 +38,7 @@ const FRAME_BYTES: usize = 256 * 1_024;
 const FRAME_BYTES_MAX: usize = 16 * 1_024 * 1_024;
 
 impl Partition {
-    /// Writes the partition as it is at one moment and gives the mark of that moment. Blocks; writes go on meanwhile.
+    /// Writes a consistent snapshot of the partition, and returns its applied log position. Blocks; writes continue meanwhile.
     ///
     /// # Errors
     /// When the store or the writer fails.
@@ -71,7 +71,7 @@ impl Partition {
         Ok(state.head.mark.clone().unwrap_or_default().0)
     }
 
-    /// Takes the snapshot's state in place of this one, and notes `mark`. Blocks, and holds up `apply`. Synced.
+    /// Replaces the state with the snapshot's, records `mark`, and fsyncs. Blocks, and holds up `apply`.
     ///
     /// # Errors
     /// When it is damaged, or the store or the reader fails: the partition has no state then until another snapshot
@@ -122,7 +122,7 @@ fn write_rows(
     })
 }
 
-/// Writes frames and sums all bytes.
+/// Writes frames and checksums all bytes.
 struct Sink<'a> {
     to: &'a mut dyn Write,
     sum: Xxh3Default,
@@ -161,7 +161,7 @@ impl Sink<'_> {
     }
 }
 
-/// Reads frames and sums all bytes.
+/// Reads frames and checksums all bytes.
 struct Source<'a> {
     from: &'a mut dyn Read,
     sum: Xxh3Default,
@@ -208,7 +208,7 @@ impl Source<'_> {
     }
 }
 
-/// Cuts a part behind its length from the front.
+/// Splits a length-prefixed field off the front.
 fn part<'a>(frame: &mut &'a [u8]) -> Result<&'a [u8], StoreError> {
     let damaged = StoreError::Damaged("snapshot's row");
     let Some((length, rest)) = frame.split_first_chunk() else {
@@ -221,7 +221,7 @@ fn part<'a>(frame: &mut &'a [u8]) -> Result<&'a [u8], StoreError> {
 }
 
 impl Inner {
-    /// Writes what the partition is, and lets readers see it.
+    /// Stores the partition's metadata, and publishes it to readers.
     pub(crate) fn note(
         &self,
         described: &Described,
@@ -241,7 +241,7 @@ impl Inner {
         Ok(())
     }
 
-    /// Whether no other partition is where the snapshot's rows go.
+    /// Checks that the snapshot's range overlaps no other partition.
     fn check_place(&self, spec: &PartitionSpec) -> Result<(), StoreError> {
         let Some(registry) = self.registry.upgrade() else {
             return Ok(());

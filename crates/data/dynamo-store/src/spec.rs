@@ -1,4 +1,4 @@
-//! What a partition is: its table, its range of the hash space, its keys and its indexes.
+//! A partition's specification: its table, its range of the hash space, its keys and its indexes.
 
 use quorate_dynamo_lang::key_codec::hash_position;
 use quorate_dynamo_lang::{
@@ -59,9 +59,9 @@ impl HashRange {
 /// Which attributes an index holds besides the keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IndexProjection {
-    /// None.
+    /// Only the keys.
     KeysOnly,
-    /// These.
+    /// The keys and the listed attributes.
     Include(Vec<String>),
     /// All.
     All,
@@ -76,11 +76,11 @@ pub struct LocalIndex {
     pub id: u16,
     /// Its range attribute.
     pub range: (String, ScalarType),
-    /// What it holds.
+    /// The projected attributes.
     pub projection: IndexProjection,
 }
 
-/// An index with keys of its own, kept in partitions of its own; here only fed.
+/// A GSI, with its own keys and partitions. A base partition only sends it changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GlobalIndex {
     /// Its name.
@@ -89,11 +89,11 @@ pub struct GlobalIndex {
     pub id: u16,
     /// Its keys.
     pub schema: KeySchema,
-    /// What it holds.
+    /// The projected attributes.
     pub projection: IndexProjection,
 }
 
-/// What the rows of a partition are.
+/// Whether a partition belongs to a table or to a GSI.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PartitionKind {
     /// A table's items.
@@ -105,10 +105,10 @@ pub enum PartitionKind {
     },
 }
 
-/// What a partition is.
+/// A partition's table, hash range, key schema and indexes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartitionSpec {
-    /// Whose rows.
+    /// The table or GSI that owns the rows.
     pub table: TableKey,
     /// Which part of the hash space.
     pub range: HashRange,
@@ -118,7 +118,7 @@ pub struct PartitionSpec {
     pub local_indexes: Vec<LocalIndex>,
     /// Global secondary indexes that are fed from here.
     pub global_indexes: Vec<GlobalIndex>,
-    /// The attribute with the expiry time, in seconds since 1970.
+    /// The TTL attribute, whose value is in seconds since 1970.
     pub ttl_attribute: Option<String>,
     /// Items or index rows.
     pub kind: PartitionKind,

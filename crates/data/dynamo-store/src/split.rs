@@ -1,7 +1,7 @@
 //! A partition gives the upper part of its range to another.
 //!
-//! Items stand by table and position, so none of them moves. What is the partition's own goes to the side that it
-//! belongs to: outbox entries and prepared transactions by their items' positions; what came from sources, to both.
+//! Items are keyed by table and position, so none moves. Outbox entries and prepared transactions go to the half that owns their
+//! items. Both halves get a GSI's deduplication state.
 
 use quorate_journal::encrypted::Guard;
 
@@ -71,7 +71,7 @@ impl Partition {
 }
 
 impl Partition {
-    /// Reads the upper part of the partition, from `at` on, and says what there is. Blocks for as long as a scan does.
+    /// Reads the upper part of the partition, from `at` on, and counts its items and bytes. Blocks for as long as a scan does.
     ///
     /// # Errors
     /// When the store failed.

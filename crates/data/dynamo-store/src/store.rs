@@ -1,7 +1,7 @@
 //! All partitions' replicas on one node, in one fjall database.
 //!
-//! Owns which partitions there are. Batches are not synced when they are applied: the replicated log is the truth, and
-//! after a crash it is applied again from each partition's mark. The log must be kept up to the last [`Store::flush`].
+//! Owns which partitions there are. Batches are not synced when they are applied: the replicated log is the truth, and after a
+//! crash it is applied again from each partition's applied position. The log must be kept up to the last [`Store::flush`].
 //!
 //! Invariant: no two partitions of one table have a hash position in common.
 
@@ -80,7 +80,7 @@ impl Store {
     /// # Errors
     /// As `open`.
     pub fn open_with(folder: &Path, cipher: &Cipher, limits: Limits) -> Result<Store, StoreError> {
-        // Journal writes wait in memory for a flush: what a crash takes, the log brings again.
+        // Journal writes wait in memory for a flush: the Raft log replays whatever a crash loses.
         let db = Database::open(folder, cipher, |builder| {
             builder.manual_journal_persist(true)
         })?;
@@ -157,7 +157,7 @@ impl Store {
                 return Err(StoreError::Overlap);
             }
         }
-        // What an older replica left behind must not come to life.
+        // Rows that an older replica left behind must not reappear.
         range_rows::remove_range(&self.shared, &spec, spec.range)?;
         let described = Described {
             spec,
@@ -192,7 +192,7 @@ impl Store {
         range_rows::remove_partition(&self.shared, id, state.spec())
     }
 
-    /// Syncs all that is applied to disk. Blocks; the log may be purged up to the marks from before the call.
+    /// Syncs all that is applied to disk. Blocks; the log may be purged up to the applied positions from before the call.
     ///
     /// # Errors
     /// When the sync fails: the database then takes no more writes.
@@ -206,7 +206,7 @@ impl Store {
         self.shared.has_much_waste()
     }
 
-    /// Rewrites the files without deleted rows. Blocks, while reads and writes go on. False if the disk may have no room for it.
+    /// Rewrites the files without deleted rows. Blocks, while reads and writes go on. False if the disk may have no space for it.
     ///
     /// # Errors
     /// When the database fails.

@@ -1,6 +1,6 @@
 //! This partition's part of a transaction over several: locked keys with what will be written to them.
 //!
-//! Owns the locks. Who decides a transaction is not known here.
+//! Owns the locks. Must not know the transaction's coordinator.
 //!
 //! Invariant: while a transaction is prepared its items do not change, so what was evaluated stays true.
 
@@ -20,7 +20,7 @@ use crate::write::{WriteAnswer, WriteOp};
 /// A transaction's operations on this partition, evaluated.
 #[derive(Debug)]
 pub struct Prepared {
-    /// What to propose; the latch may go once it is applied, for then the locks hold.
+    /// The effect to propose. The latch may be released once it is applied, because the transaction's locks then hold.
     pub effect: Vec<u8>,
     /// The answer of each operation, once the transaction is committed.
     pub answers: Vec<WriteAnswer>,
@@ -29,7 +29,7 @@ pub struct Prepared {
 /// A prepared transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lock {
-    /// Which.
+    /// The transaction's id.
     pub txn: TxnId,
     /// When it was prepared.
     pub at_ms: u64,
@@ -41,7 +41,7 @@ impl Partition {
     /// Evaluates a transaction's operations, no two of one key.
     ///
     /// # Errors
-    /// One place for each operation, with the error of those that are refused.
+    /// One slot for each operation, with the error of those that are refused.
     pub fn prepare(
         &self,
         now_ms: u64,

@@ -1,4 +1,4 @@
-//! Items that expire, by the time at which they do.
+//! The TTL index: items ordered by expiration time.
 
 use quorate_dynamo_lang::Item;
 
@@ -11,12 +11,12 @@ use crate::record;
 use crate::spec::position_of;
 use crate::work::Work;
 
-/// What expired longer ago is taken for a mistake and kept. AWS: "Time to Live", five years.
+/// A TTL further in the past counts as a mistake, and the item is kept. AWS: "Time to Live", five years.
 const PAST_S_MAX: u64 = 5 * 365 * 86_400;
 
 impl Partition {
-    /// Keys of at most `limit` items whose time was before `now_s`, the earliest first. Each is to be deleted with
-    /// [`crate::WriteOp::Expire`], which looks again.
+    /// Keys of at most `limit` items whose TTL was before `now_s`, the earliest first. Each is to be deleted with
+    /// [`crate::WriteOp::Expire`], which checks the TTL again.
     ///
     /// # Errors
     /// When the store failed.
@@ -46,7 +46,7 @@ impl Partition {
 }
 
 impl Work<'_> {
-    /// Writes the rows about expiry anew: the attribute is another.
+    /// Rebuilds the TTL index after the TTL attribute has changed.
     pub(crate) fn index_expiry(&mut self) -> Result<(), StoreError> {
         let table = self.spec().table;
         let range = self.spec().range;

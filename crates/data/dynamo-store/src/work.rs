@@ -1,4 +1,4 @@
-//! One batch while it is put together: what is written so far, read before what is in the database.
+//! A write batch under construction. Reads see its staged writes over the database's rows.
 //!
 //! Owns that a batch has each row once. Nothing is written before `commit`, and then all of it or nothing.
 

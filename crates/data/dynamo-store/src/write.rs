@@ -1,4 +1,4 @@
-//! What is asked of a single item, and what is answered.
+//! Single-item write operations and their results.
 
 use quorate_dynamo_lang::{Condition, Item, Update};
 use serde::{Deserialize, Serialize};
@@ -8,34 +8,34 @@ use crate::bytes::Bytes;
 /// A write of one item.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum WriteOp {
-    /// The item takes the place of what is there.
+    /// Creates or replaces the item.
     Put {
         /// The whole item.
         item: Item,
-        /// What must hold for the item that is there.
+        /// The condition on the existing item.
         condition: Option<Condition>,
     },
-    /// The item goes.
+    /// Deletes the item.
     Delete {
         /// Its key.
         key: Item,
-        /// What must hold for it.
+        /// The condition on the existing item.
         condition: Option<Condition>,
     },
-    /// The item changes, or comes to be.
+    /// Updates the item, or creates it.
     Update {
         /// Its key.
         key: Item,
         /// How.
         update: Update,
-        /// What must hold for it.
+        /// The condition on the existing item.
         condition: Option<Condition>,
     },
     /// Nothing changes, in a transaction: the item is locked and its condition checked.
     Check {
         /// Its key.
         key: Item,
-        /// What must hold for it.
+        /// The condition on the existing item.
         condition: Condition,
     },
     /// The service deletes the item if it has expired and was not renewed.
@@ -76,45 +76,45 @@ impl WriteOp {
     }
 }
 
-/// What an evaluation came to.
+/// The result of evaluating a write.
 #[derive(Debug)]
 pub struct Evaluated {
-    /// What to propose to the log; nothing when nothing changes.
+    /// The effect to propose to the log; none if nothing changes.
     pub effect: Option<Vec<u8>>,
-    /// What to answer once the effect is applied, or at once without one.
+    /// The response, sent once the effect is applied, or at once if there is none.
     pub answer: WriteAnswer,
-    /// What the item will be, and the index definitions that it was evaluated with; none when nothing changes.
+    /// The item's new image, and the index definitions that it was evaluated with; none when nothing changes.
     pub(crate) image: Option<(u32, Option<Bytes>)>,
 }
 
-/// What a write did; the caller answers of it what was asked for.
+/// A write's full result, from which the caller returns the requested parts.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct WriteAnswer {
     /// The item before.
     pub old: Option<Item>,
     /// The item afterwards; only of an update: of a put the caller has it.
     pub new: Option<Item>,
-    /// What the update touched, as it was.
+    /// The updated attributes before the write.
     pub updated_old: Option<Item>,
-    /// What the update touched, as it is.
+    /// The updated attributes after the write.
     pub updated_new: Option<Item>,
     /// The size before; 0 without an item.
     pub old_bytes: usize,
     /// The size afterwards.
     pub new_bytes: usize,
-    /// What the indexes cost; those that do not change are not named.
+    /// The write units consumed in each changed index.
     pub index_units: Vec<IndexUnits>,
     /// The item collection's size afterwards, of a table with local indexes.
     pub collection_bytes: Option<u64>,
 }
 
-/// What a write costs in one index.
+/// The capacity that a write consumes in one index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IndexUnits {
     /// The index's number.
     pub index: u16,
     /// Whether it is a local one.
     pub local: bool,
-    /// Write units: one for each KB begun, of the row that goes and of the row that comes.
+    /// Write units: one for each started KB of the deleted row and of the inserted row.
     pub units: u64,
 }

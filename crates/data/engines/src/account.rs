@@ -20,7 +20,7 @@ use crate::error::EngineError;
 /// The account used when the configuration names none.
 pub const DEFAULT_ACCOUNT: &str = "quorate";
 
-/// Where accounts are kept. Who makes one of ours holds a lock on it.
+/// The folder of the user database. A process locks it while creating one of our accounts.
 const USER_DATABASE_FOLDER: &str = "/etc";
 
 const EXECUTE_OWNER: u32 = 0o100;
@@ -100,7 +100,7 @@ impl EngineAccount {
         }
     }
 
-    /// Confines the account's engines. Returns the means that apply.
+    /// Confines the account's engines. Returns the mechanisms that apply.
     pub fn confine(&mut self, mut confinement: Confinement) -> Mechanisms {
         let resource = EngineAccount {
             uid: owners::IDS.start,
@@ -175,7 +175,7 @@ impl EngineAccount {
         self.switches
     }
 
-    /// What a process of root's becomes before it runs an engine; nothing where it is the account already.
+    /// The uid and gid that root switches to before running an engine; none if the process already runs as the account.
     pub(crate) fn ids(&self) -> Option<(u32, u32)> {
         self.switches.then_some((self.uid, self.gid))
     }
@@ -233,7 +233,7 @@ impl EngineAccount {
         self.chown(path).map_err(failed())
     }
 
-    /// Writes a file that only the account can read, whole or not at all.
+    /// Writes a file that only the account can read, atomically.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -242,8 +242,7 @@ impl EngineAccount {
             .map_err(EngineError::io(format!("write {}", path.display())))
     }
 
-    /// Has nobody pass through `folder` but its owner and the account: engines reach their folders below, other accounts
-    /// nothing.
+    /// Restricts traversal of `folder` to its owner and the account: engines reach their folders below, other accounts nothing.
     ///
     /// # Errors
     /// [`EngineError::Io`] when the folder belongs to somebody else.
@@ -301,7 +300,7 @@ impl EngineAccount {
 /// would shut them out. One that is there stays as it is.
 ///
 /// # Errors
-/// Whatever the file system says.
+/// Any file system error.
 pub fn make_open_dir(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         return Ok(());
@@ -328,7 +327,7 @@ fn lookup(
 /// Enters a resource's account into the host's user database, for an engine without mounts of its own. Programs ask for
 /// their user's name.
 pub(crate) fn register(uid: u32, gid: u32) -> Result<(), EngineError> {
-    // The log of last logins has a place for each id, and would seem to be hundreds of gigabytes.
+    // The lastlog file has a slot for each uid, and would appear to be hundreds of gigabytes.
     let options = [
         "--no-log-init",
         "--uid",
@@ -345,8 +344,7 @@ fn create(name: &str, options: &[&str]) -> Result<User, EngineError> {
         name: name.to_owned(),
         why,
     };
-    // Of two that run at the same moment the second `useradd` makes the account once more, and the id that the first one
-    // gave it is nobody's then.
+    // If two run concurrently, the second `useradd` recreates the account, and orphans the uid that the first one assigned.
     let folder = File::open(USER_DATABASE_FOLDER);
     let locked = folder.and_then(|folder| folder.lock().map(|()| folder));
     let _one = locked.map_err(|error| failed(format!("{USER_DATABASE_FOLDER}: {error}")))?;

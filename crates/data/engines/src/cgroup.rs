@@ -23,7 +23,7 @@ pub struct Limits {
     pub memory_bytes: Option<u64>,
 }
 
-/// The period that `cpu.max` is told in.
+/// The period of the `cpu.max` quota.
 const CPU_PERIOD_US: u64 = 100_000;
 
 /// Makes (or finds) an engine's group, kills what an earlier engine left in it, and sets the limits. Returns the group if there are
@@ -43,7 +43,7 @@ pub(crate) fn remove(leaf: &Path) {
     let _ = fs::remove_dir(leaf);
 }
 
-/// The same by its name. A host without groups has none to remove.
+/// Removes an empty cgroup by name. Does nothing on a host without cgroups.
 pub(crate) fn remove_named(name: &str) {
     if let Ok(parent) = own_group() {
         remove(&parent.join(name));

@@ -1,4 +1,4 @@
-//! Checksums of a server's tables at one moment, which a copy that is restored to that moment must repeat.
+//! Checksums of a server's tables at one point in time. A restore to that time must reproduce them.
 //!
 //! A large database is read by rotation: each run takes what its time allows, and says where the next one goes on.
 
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 /// The checksums of one run, all under the same snapshot.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checksums {
-    /// The transactions that the moment has, in the engine's words.
+    /// The transactions visible in the snapshot, in the engine's notation.
     pub seen: String,
     /// The parts that were read.
     pub parts: Vec<Part>,
@@ -28,15 +28,15 @@ pub struct Part {
     pub database: String,
     /// The table's name.
     pub table: String,
-    /// A query for one text.
+    /// A query that returns one text value.
     pub query: String,
     /// The query's result.
     pub answer: String,
-    /// False if a change close to the moment may give a faithful copy another answer.
+    /// False if a change close to the snapshot may make a correct restore give another result.
     pub is_certain: bool,
 }
 
-/// A place in the order of all tables.
+/// The cursor at which the next checksum run resumes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rotation {
     /// The database's name.
@@ -89,7 +89,7 @@ impl Checksums {
         }
     }
 
-    /// Marks the parts whose answers a faithful copy need not repeat.
+    /// Marks the parts whose results a correct restore need not reproduce.
     pub fn doubt(&mut self, is_doubtful: impl Fn(&Part) -> bool) {
         for part in &mut self.parts {
             part.is_certain &= !is_doubtful(part);

@@ -1,4 +1,4 @@
-//! Instants on the clock that leases are told in.
+//! Instants on the clock that measures leases.
 //!
 //! `CLOCK_BOOTTIME` goes on while the machine is suspended, and is the same number in the node and
 //! in the guard, which are two processes on one kernel.
@@ -20,7 +20,7 @@ impl Deadline {
         Deadline { boottime_ns }
     }
 
-    /// The deadline `span` from this moment.
+    /// The deadline `span` from now.
     #[must_use]
     pub fn after(span: Duration) -> Deadline {
         let span_ns = u64::try_from(span.as_nanos()).unwrap_or(u64::MAX);

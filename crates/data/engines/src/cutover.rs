@@ -84,7 +84,7 @@ pub trait Cutover: Send + Sync {
     /// Where this promoted replica left its source's log.
     async fn fork(&self) -> Result<Position, EngineError>;
 
-    /// Has it follow logically. Returns why it does not at this moment.
+    /// Starts logical replication from the source. Returns the reason if it is not currently replicating.
     async fn subscribe(
         &self,
         subscription: &Subscription<'_>,
@@ -114,6 +114,6 @@ pub trait Cutover: Send + Sync {
     /// The sequences that a subscriber does not get.
     async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError>;
 
-    /// Sets them, and returns once all that it has applied is as durable as a client's commit.
+    /// Sets the sequences, and returns once all that it has applied is as durable as a client's commit.
     async fn complete(&self, sequences: &[SequenceValue]) -> Result<(), EngineError>;
 }

@@ -26,7 +26,7 @@ pub struct RedisInstall {
     pub version: String,
     /// The program.
     pub program: PathBuf,
-    /// Where that lies.
+    /// The program's location: the host or an engine root.
     pub(crate) place: Place,
 }
 
@@ -45,7 +45,7 @@ pub struct MemcachedInstall {
     pub version: String,
     /// The program.
     pub program: PathBuf,
-    /// Where that lies.
+    /// The program's location: the host or an engine root.
     pub(crate) place: Place,
 }
 
@@ -106,7 +106,7 @@ impl RedisInstall {
         modules.find(|module| self.place.is_file(module))
     }
 
-    /// Asks one program what it is; the error says why it cannot be used.
+    /// Runs a program to learn its flavour and version; the error says why it cannot be used.
     fn open(place: &Place, program: PathBuf) -> Result<RedisInstall, String> {
         let shown = program.display();
         let text = said(place, &program).unwrap_or_default();
@@ -115,7 +115,7 @@ impl RedisInstall {
                 "{shown} does not report a version of Redis or Valkey"
             ));
         };
-        // Before version 7 a server cannot keep single subcommands from its users.
+        // Before version 7 a server cannot deny single subcommands to its users.
         if numbers(&version) < vec![REDIS_MAJOR_MIN] {
             return Err(format!(
                 "{shown} has version {version}, but the oldest supported version is {REDIS_MAJOR_MIN}"

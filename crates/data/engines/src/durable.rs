@@ -1,4 +1,4 @@
-//! Files that are there whole or not at all, also after a power cut.
+//! Atomic file writes and removals that survive a power loss.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -7,8 +7,8 @@ use std::path::Path;
 
 use crate::account::EngineAccount;
 
-/// Writes `path` by a temporary neighbour, fsync, rename and fsync of the folder; the file belongs
-/// to `owner` and has the given mode.
+/// Writes `path` atomically, by a temporary file, fsync, rename and fsync of the folder; the file belongs to `owner` and has the
+/// given mode.
 pub fn write_whole(path: &Path, bytes: &[u8], mode: u32, owner: &EngineAccount) -> io::Result<()> {
     let mut name = path.file_name().unwrap_or_default().to_os_string();
     name.push(".tmp");

@@ -1,4 +1,4 @@
-//! What can go wrong with an engine, in words that say what to do next.
+//! Engine errors, with messages that say what to do next.
 
 use std::error::Error;
 use std::io;
@@ -11,7 +11,7 @@ pub enum EngineError {
     /// The operating system refused something.
     #[error("{doing}: {source}")]
     Io {
-        /// What was being done, with the path.
+        /// The operation that failed, with the path.
         doing: String,
         /// The system's error.
         source: io::Error,
@@ -25,7 +25,7 @@ pub enum EngineError {
     Account {
         /// The account's name.
         name: String,
-        /// What failed.
+        /// The cause of the failure.
         why: String,
     },
     /// A folder above the data shuts the engine account out.
@@ -44,7 +44,7 @@ pub enum EngineError {
     /// No usable PostgreSQL is installed.
     #[error("no PostgreSQL found: {detail}; install it with `apt-get install postgresql`")]
     NotInstalled {
-        /// Where was looked, and what was incomplete there.
+        /// The folders searched, and the parts missing there.
         detail: String,
     },
     /// A server is not installed.
@@ -52,7 +52,7 @@ pub enum EngineError {
         "no {server} found in Debian's folders and on PATH; install it with `apt-get install {package}`"
     )]
     ServerMissing {
-        /// What was looked for.
+        /// The name of the missing server.
         server: String,
         /// Debian's package.
         package: String,
@@ -62,7 +62,7 @@ pub enum EngineError {
     Root {
         /// The root's folder.
         root: PathBuf,
-        /// What is wrong with it.
+        /// Why the root is unusable.
         why: String,
     },
     /// A setting's name or value cannot be written to a configuration file.
@@ -84,7 +84,7 @@ pub enum EngineError {
     DataUnusable {
         /// The data folder.
         data: PathBuf,
-        /// What is wrong with it.
+        /// Why the folder is unusable.
         why: String,
     },
     /// Another program listens on the engine's address.
@@ -98,10 +98,10 @@ pub enum EngineError {
     NoSpace {
         /// The data folder.
         data: PathBuf,
-        /// The engine's own words.
+        /// The engine's error message.
         detail: String,
     },
-    /// The disk does not hold two copies, and the present one stays until a fresh one is whole.
+    /// The disk has no space for a second copy, and the current one must stay until the fresh one is complete.
     #[error(
         "no space for a fresh copy beside `{data}`, which stays until that is whole: it takes {needed_mib} MiB and \
          {free_mib} MiB are free. Free up space there"
@@ -109,15 +109,15 @@ pub enum EngineError {
     NoSpaceBeside {
         /// The data folder.
         data: PathBuf,
-        /// What the fresh copy takes.
+        /// The space that the fresh copy needs.
         needed_mib: u64,
-        /// What there is.
+        /// The free space.
         free_mib: u64,
     },
     /// The engine ended before it accepted connections.
     #[error("the engine ended before it served ({exit}); its log ends with:\n{log_tail}")]
     ExitedEarly {
-        /// How it ended.
+        /// The engine's exit status.
         exit: String,
         /// The end of its log.
         log_tail: String,
@@ -125,9 +125,9 @@ pub enum EngineError {
     /// The engine lives but does not accept connections in time.
     #[error("the engine does not serve after {waited_ms} ms ({phase}); its log says:\n{log_tail}")]
     NotReady {
-        /// How long was waited.
+        /// The time waited.
         waited_ms: u64,
-        /// What it said that it was doing.
+        /// The startup phase that the engine last reported.
         phase: String,
         /// The end of its log.
         log_tail: String,
@@ -138,10 +138,10 @@ pub enum EngineError {
         /// How it ended, or what was found gone.
         detail: String,
     },
-    /// A server's log cannot bring a copy any further than it is.
+    /// The server's WAL or binlog has a gap, so a copy cannot catch up from it.
     #[error("{why}")]
     LogGap {
-        /// What has happened to the log.
+        /// The cause of the gap.
         why: String,
     },
     /// A server could not apply an archived log.
@@ -155,23 +155,23 @@ pub enum EngineError {
     Tool {
         /// The tool's name.
         tool: &'static str,
-        /// How it ended.
+        /// The tool's exit status.
         exit: String,
         /// The end of what it printed.
         detail: String,
     },
-    /// Something did not come true in time. Its outcome is unknown.
+    /// An operation timed out. Its outcome is unknown.
     #[error("{doing} did not finish within {waited_ms} ms")]
     Timeout {
-        /// What was waited for.
+        /// The operation that timed out.
         doing: String,
-        /// How long was waited.
+        /// The time waited.
         waited_ms: u64,
     },
     /// The engine refused a statement, or the connection to it broke.
     #[error("{doing}: {message}")]
     Sql {
-        /// What was being done.
+        /// The operation that failed.
         doing: String,
         /// The server's message, or else the driver's.
         message: String,
@@ -181,7 +181,7 @@ pub enum EngineError {
     /// A MariaDB server refused a statement, or the connection to it broke.
     #[error("{doing}: {source}")]
     Mysql {
-        /// What was being done.
+        /// The operation that failed.
         doing: String,
         /// The server's error number, if the server refused.
         code: Option<u16>,
@@ -191,7 +191,7 @@ pub enum EngineError {
     /// A Redis server or Sentinel refused a command, or the connection to it broke.
     #[error("{doing}: {source}")]
     Redis {
-        /// What was being done.
+        /// The operation that failed.
         doing: String,
         /// The driver's error.
         source: redis::RedisError,
@@ -199,9 +199,9 @@ pub enum EngineError {
     /// The engine or a tool answered something that this program does not understand.
     #[error("{doing}: unexpected answer: {answer}")]
     Unexpected {
-        /// What was being done.
+        /// The operation that failed.
         doing: String,
-        /// What came back.
+        /// The unexpected response.
         answer: String,
     },
 }
@@ -213,7 +213,7 @@ impl EngineError {
         matches!(self, EngineError::Redis { source, .. } if source.is_timeout() || source.code() == Some("BUSY"))
     }
 
-    /// What is wrong, in one line: of an engine that ended the reason that it gave, where it gave one.
+    /// A one-line description. For an engine that exited, this is its logged reason, if any.
     #[must_use]
     pub fn reason(&self) -> String {
         let words = match self {
@@ -225,13 +225,13 @@ impl EngineError {
         words.unwrap_or_else(|| self.to_string())
     }
 
-    /// Adds what was being done to an error of the operating system.
+    /// Wraps an OS error with the operation that failed.
     pub fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> EngineError {
         let doing = doing.into();
         move |source| EngineError::Io { doing, source }
     }
 
-    /// MariaDB's number for what is wrong, where the server itself refused.
+    /// MariaDB's error code, if the server itself returned the error.
     pub fn mysql_code(&self) -> Option<u16> {
         match self {
             EngineError::Mysql { code, .. } => *code,
@@ -239,7 +239,7 @@ impl EngineError {
         }
     }
 
-    /// Adds what was being done to an error of the Redis driver.
+    /// Wraps a Redis driver error with the operation that failed.
     pub(crate) fn redis(doing: impl Into<String>) -> impl FnOnce(redis::RedisError) -> EngineError {
         let doing = doing.into();
         move |source| EngineError::Redis { doing, source }

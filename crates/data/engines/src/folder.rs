@@ -1,4 +1,4 @@
-//! What the folders of all engines have: a lock, a log, certificates, and a short place for sockets.
+//! The layout that all engines' folders share: a lock, a log, certificates, and a short path for sockets.
 //!
 //! ```text
 //!   ROOT/guard.lock       held by the guard that serves the folder
@@ -27,7 +27,7 @@ pub struct TlsFiles {
     pub cert: PathBuf,
     /// The private key.
     pub key: PathBuf,
-    /// The certificates that the other side must come from.
+    /// The CA certificates that verify the peer.
     pub ca: PathBuf,
 }
 
@@ -38,7 +38,7 @@ pub struct TlsPem {
     pub cert: String,
     /// The private key.
     pub key: String,
-    /// The certificates that the other side must come from.
+    /// The CA certificates that verify the peer.
     pub ca: String,
 }
 
@@ -107,7 +107,7 @@ impl EngineFolder {
         &self.socket
     }
 
-    /// What an engine in a root has to see of the host.
+    /// The host folders that must be visible inside an engine root.
     pub fn shown(&self) -> [&Path; 2] {
         [&self.root, &self.socket]
     }
@@ -127,7 +127,7 @@ impl EngineFolder {
         }
     }
 
-    /// An SQL server's certificate, with the authorities of those who may follow it.
+    /// An SQL server's certificate, with the CAs that verify its replicas.
     pub fn sql_server_tls(&self) -> TlsFiles {
         TlsFiles {
             ca: self.root.join("tls/followers.crt"),
@@ -135,7 +135,7 @@ impl EngineFolder {
         }
     }
 
-    /// A name that is this folder's own on this machine: of its control group, for example.
+    /// A name unique to this folder on this machine, used for its cgroup among others.
     pub(crate) fn short_name(&self) -> String {
         group_name(&self.root)
     }
@@ -172,7 +172,7 @@ impl EngineFolder {
             }
             _ => {}
         }
-        // The place may be one where everybody can make folders: it must be ours, and no link.
+        // The parent may be world-writable: check that we own the folder and that it is no symlink.
         let found = fs::symlink_metadata(base).map_err(failed())?;
         if !found.is_dir()
             || found.uid() != nix::unistd::geteuid().as_raw()
@@ -199,7 +199,7 @@ fn group_name(root: &Path) -> String {
 /// Removes the sockets and the control group that a killed engine has left outside its folder.
 ///
 /// # Errors
-/// Whatever the file system says.
+/// Any file system error.
 pub fn remove_leftovers(root: &Path, account: &EngineAccount) -> io::Result<()> {
     crate::cgroup::remove_named(&group_name(root));
     match fs::remove_dir_all(socket_base(account).join(digest(root))) {
@@ -208,7 +208,7 @@ pub fn remove_leftovers(root: &Path, account: &EngineAccount) -> io::Result<()> 
     }
 }
 
-/// A short place for sockets that only this user can write to.
+/// A short path for sockets that only this user can write to.
 pub(crate) fn socket_base(account: &EngineAccount) -> PathBuf {
     if account.switches() {
         return PathBuf::from("/run/quorate");

@@ -22,13 +22,13 @@ const POLICY_BYTES: usize = 24;
 /// Says that a key is named by its identifier.
 const BY_IDENTIFIER: u32 = 2;
 
-/// Room for the argument of each request. The largest is `fscrypt_add_key_arg`: 80 bytes and the key.
+/// A buffer for the argument of any of the ioctls. The largest is `fscrypt_add_key_arg`: 80 bytes and the key.
 type Argument = [u8; 80 + size_of::<FolderKey>()];
 
 /// The key of a folder.
 pub type FolderKey = [u8; 64];
 
-/// The state of a folder.
+/// A folder's encryption state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FolderEncryption {
     /// Everything in it is encrypted.
@@ -39,11 +39,11 @@ pub enum FolderEncryption {
     Unsupported,
 }
 
-/// Seals an empty folder with `key`, or opens one that was sealed with it. Call it after each start, before the folder is
-/// read. A folder that has plain files stays [`Sealing::Plain`]. One below a sealed folder keeps that one's key.
+/// Encrypts an empty folder with `key`, or unlocks one that was encrypted with it. Call it after each start, before the folder is
+/// read. A folder that has plain files stays [`FolderEncryption::Plain`]. One below an encrypted folder keeps that one's key.
 ///
 /// # Errors
-/// [`io::ErrorKind::PermissionDenied`] if it was sealed with another key: it is unchanged. Those of the file system.
+/// [`io::ErrorKind::PermissionDenied`] if it was encrypted with another key: it is unchanged. Any file system error.
 pub fn encrypt_folder(folder: &Path, key: &FolderKey) -> io::Result<FolderEncryption> {
     match encryption_of(folder)? {
         FolderEncryption::Unsupported => return Ok(FolderEncryption::Unsupported),
@@ -69,10 +69,10 @@ pub fn encrypt_folder(folder: &Path, key: &FolderKey) -> io::Result<FolderEncryp
     }
 }
 
-/// The state of a folder. Changes nothing.
+/// Reads a folder's encryption state.
 ///
 /// # Errors
-/// Those of the file system.
+/// Any file system error.
 pub fn encryption_of(folder: &Path) -> io::Result<FolderEncryption> {
     match ask(
         &File::open(folder)?,
@@ -97,7 +97,7 @@ pub fn encryption_of(folder: &Path) -> io::Result<FolderEncryption> {
 /// Removes a key from the file system that the folder `on` lies in. An ordinary user may hold only 200 keys.
 ///
 /// # Errors
-/// Those of the file system.
+/// Any file system error.
 pub fn forget_key(on: &Path, key: &FolderKey) -> io::Result<()> {
     if encryption_of(on)? == FolderEncryption::Plain {
         let opened = File::open(on)?;
@@ -122,7 +122,7 @@ fn add_key(on: &File, key: &FolderKey) -> io::Result<Vec<u8>> {
     Ok(answer[8..24].to_vec())
 }
 
-/// Makes a request whose argument has these bytes at these offsets, and zeros elsewhere.
+/// Issues an ioctl whose argument has these bytes at these offsets, and zeros elsewhere.
 #[allow(unsafe_code)]
 fn ask(on: &File, request: u32, fields: &[(usize, &[u8])]) -> nix::Result<Argument> {
     let mut argument: Argument = [0; size_of::<Argument>()];

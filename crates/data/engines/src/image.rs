@@ -1,4 +1,4 @@
-//! A data folder as one file: so it goes to an archive, and comes back.
+//! Packs a data folder into one file for the archive, and unpacks it.
 //!
 //! It is a tar in gzip, or several of these, one behind the other: format 1 of snapshots.
 
@@ -45,7 +45,7 @@ pub fn append(file: &Path, more: &Path, below: &str) -> io::Result<()> {
     archive.into_inner()?.finish()?.flush()
 }
 
-/// Lays down in `folder`, which must not be there, what `pack` put into `file`; durable when this returns. Blocks.
+/// Extracts a `file` written by `pack` into `folder`, which must not exist, and fsyncs it. Blocks.
 ///
 /// # Errors
 /// [`EngineError::Io`].
@@ -64,7 +64,7 @@ pub fn unpack(file: &Path, folder: &Path, account: &EngineAccount) -> Result<(),
 /// The tar in a packed file.
 ///
 /// # Errors
-/// Those of the file.
+/// Any file system error.
 pub fn open_tar(file: &Path) -> io::Result<impl Read + use<>> {
     Ok(MultiGzDecoder::new(BufReader::new(File::open(file)?)))
 }

@@ -1,4 +1,4 @@
-//! A server's log, as parts of files that only grow: so an archive takes it.
+//! A server's WAL or binlog as byte ranges of append-only files, for archiving.
 
 use std::path::PathBuf;
 
@@ -10,9 +10,9 @@ use crate::wal_position::{TimelineId, WalPosition};
 /// A part of one of a server's files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogPart {
-    /// The name by which it is laid down again.
+    /// The file name under which the part is restored.
     pub name: String,
-    /// Where it lies now.
+    /// The file's current path.
     pub path: PathBuf,
     /// Where the part begins.
     pub at: u64,
@@ -25,14 +25,14 @@ pub struct LogPart {
 pub struct Logged<P> {
     /// Its parts, in order.
     pub parts: Vec<LogPart>,
-    /// Up to where they reach.
+    /// The log position at which the parts end.
     pub end: P,
-    /// Where the log of an earlier leader was left, in the engine's own counting, when that of another one begins here.
+    /// If a new primary's log begins here: the engine's position at which the previous primary's log was abandoned.
     pub left_at: Option<u64>,
 }
 
 impl<P> Logged<P> {
-    /// The same, with its end as `place` calls it.
+    /// Converts the end position with `place`.
     #[must_use]
     pub fn ending<Q>(self, place: impl FnOnce(P) -> Q) -> Logged<Q> {
         Logged {
@@ -43,16 +43,16 @@ impl<P> Logged<P> {
     }
 }
 
-/// A place in the log of one history.
+/// A WAL position with its timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WalPlace {
     /// The timeline in whose files it lies.
     pub timeline: TimelineId,
-    /// The position.
+    /// The LSN.
     pub position: WalPosition,
 }
 
-/// A place in the binary log of one copy.
+/// A position in one member's binlog.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BinlogPlace {
     /// The copy's name.
@@ -61,21 +61,21 @@ pub struct BinlogPlace {
     pub file: String,
     /// The position in it.
     pub position: u64,
-    /// The number of a transaction at or before the place.
+    /// The number of a transaction at or before the position.
     pub transaction: u64,
 }
 
-/// Where an archived log ends, in its engine's own words.
+/// The engine-specific end position of an archived log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogPlace {
-    /// PostgreSQL's.
+    /// A PostgreSQL WAL position.
     Postgres(WalPlace),
-    /// MariaDB's.
+    /// A MariaDB binlog position.
     Mariadb(BinlogPlace),
 }
 
 impl LogPlace {
-    /// The place from which files go on that need nothing of those before: a binary log cannot be read without its beginning.
+    /// The position from which archiving can restart without earlier pieces: a binlog file is unreadable without its beginning.
     #[must_use]
     pub fn anew(self) -> LogPlace {
         match self {
@@ -87,7 +87,7 @@ impl LogPlace {
         }
     }
 
-    /// The error for a place in another engine's log.
+    /// The error for a position in another engine's log.
     pub fn of_another_engine() -> EngineError {
         EngineError::Unexpected {
             doing: String::from("look for the log"),

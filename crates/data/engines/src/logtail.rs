@@ -1,4 +1,4 @@
-//! The engine's log: opened for it, and read for its last words.
+//! Opens the engine's log, and reads its tail for error messages.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom};
@@ -48,7 +48,7 @@ impl LogTail {
         Ok(file)
     }
 
-    /// What this run has written last.
+    /// The tail of this run's log output.
     pub fn read(&self) -> String {
         let read = || -> io::Result<Vec<u8>> {
             let mut file = File::open(&self.path)?;
@@ -86,5 +86,5 @@ impl LogTail {
     }
 }
 
-/// What the C library says for ENOSPC in the C locale, which engines run in.
+/// The C library's message for ENOSPC in the C locale, which engines run in.
 pub const NO_SPACE: &str = "No space left on device";

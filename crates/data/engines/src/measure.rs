@@ -5,11 +5,11 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-/// What `st_blocks` counts in, whatever the file system's own blocks are.
+/// The unit of `st_blocks`, regardless of the file system's block size.
 pub const BLOCK_BYTES: u64 = 512;
 
-/// What the files below a folder take, without the files and folders that `skips` names. Links are not followed. Files may come
-/// and go meanwhile.
+/// The disk usage of the files below a folder, without the files and folders that `skips` names. Links are not followed. Files
+/// may come and go meanwhile.
 ///
 /// # Errors
 /// When the folder, or one below it, cannot be read.

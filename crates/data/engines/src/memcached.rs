@@ -31,18 +31,18 @@ const OWN_FILES: u64 = 200;
 /// Lines of statistics that are read at most.
 const STAT_LINES_MAX: usize = 500;
 
-/// What every Memcached node of a host is run with.
+/// The program, account and guard that all Memcached nodes of a host share.
 #[derive(Debug, Clone)]
 pub struct MemcachedHost {
     /// The program.
     pub install: MemcachedInstall,
-    /// Whom it runs as.
+    /// The OS account that the server runs as.
     pub account: EngineAccount,
-    /// What stands between the node and the program.
+    /// The guard that supervises the server.
     pub guard: GuardProgram,
 }
 
-/// What a server is started with.
+/// A Memcached server's startup settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemcachedConfig {
     /// Where it listens.
@@ -215,7 +215,7 @@ impl RunningMemcached {
     async fn wait_ready(&self, within: Duration) -> Result<(), EngineError> {
         let since = Instant::now();
         loop {
-            // Another program may answer at a port that this one could not get: its end comes first.
+            // Check for an exit first: if the bind failed, another program may answer on the port.
             if let Some(kind) = self.process.exit() {
                 return Err(self.process.explain_end(&kind));
             }

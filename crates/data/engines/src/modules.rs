@@ -1,4 +1,4 @@
-//! The folder of what servers get beside their installations: it is shared by all of a node.
+//! The folder of the extra modules that servers load, shared by all servers of a node.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 
 use crate::account::make_open_dir;
 
-/// What was complained about already.
+/// Paths whose failure was already logged.
 static COMPLAINTS: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
 /// Everybody may read it; only the node's own account may write there, as servers run what is in it.
@@ -25,7 +25,7 @@ pub fn write_file(path: &Path, content: &[u8]) -> io::Result<()> {
     fs::File::open(path)?.sync_all()
 }
 
-/// Whether nobody has been told yet that this could not be made.
+/// True the first time that a failure is reported for this path.
 pub fn is_news(missing: &Path) -> bool {
     let mut told = COMPLAINTS.lock().unwrap_or_else(PoisonError::into_inner);
     told.insert(missing.to_owned())

@@ -70,10 +70,10 @@ fn sync_grown(folder: &Path, synced: &mut Synced) -> io::Result<()> {
     }
 }
 
-/// Gives back the room of a copy's large files in small steps. Blocks.
+/// Truncates a copy's large files gradually to free their space. Blocks.
 ///
 /// # Errors
-/// Those of the files.
+/// Any file system error.
 pub fn truncate_gradually(folder: &Path) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;

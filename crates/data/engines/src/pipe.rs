@@ -48,7 +48,7 @@ impl BackupPipe {
         Ok((BackupPipe { path, _open: open }, stream))
     }
 
-    /// The words before a command that send its output here.
+    /// The command prefix that redirects a command's output into this pipe.
     pub fn redirection(&self) -> Vec<OsString> {
         // The shell sends the output to its first word.
         let shell = ["/bin/sh", "-c", "exec \"$@\" >\"$0\""].map(OsString::from);

@@ -26,11 +26,11 @@ use crate::usage::Usage;
 /// How an engine ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ExitKind {
-    /// As it was asked to.
+    /// It shut down on request.
     Stopped,
     /// It was killed, as asked.
     Killed,
-    /// By itself, or by somebody else.
+    /// It exited unexpectedly, or something else killed it.
     Crashed {
         /// How it ended.
         exit: String,
@@ -39,7 +39,7 @@ pub enum ExitKind {
     },
     /// The disk is full; with the log's line.
     NoSpace(String),
-    /// The deadline passed that was last set.
+    /// The lease expired.
     LeaseLapsed,
     /// The pipe to the guard was closed.
     NodeGone,
@@ -58,7 +58,7 @@ impl fmt::Display for ExitKind {
     }
 }
 
-/// What an engine is started with.
+/// The parameters for starting an engine.
 pub struct Launch<'a> {
     /// The guard's program.
     pub guard: &'a GuardProgram,
@@ -78,7 +78,7 @@ pub struct Launch<'a> {
     pub lease: Option<Deadline>,
     /// Where it is to listen.
     pub listen: SocketAddr,
-    /// What it stops in order by.
+    /// The signal for a graceful shutdown.
     pub stop: Signal,
     /// The file system that it sees.
     pub view: MountView,
@@ -244,7 +244,7 @@ impl EngineProcess {
         self.pipe.signal(signal)
     }
 
-    /// Stops the engine in order and waits for its end. No engine waits for its clients.
+    /// Stops the engine gracefully and waits for its end. No engine waits for its clients.
     ///
     /// # Errors
     /// [`EngineError::Timeout`] when it has not ended `within`: kill it, or wait on.
@@ -269,7 +269,7 @@ impl EngineProcess {
         self.exited().await
     }
 
-    /// What this run has written last.
+    /// The tail of this run's log output.
     pub fn last_words(&self) -> String {
         self.log.read()
     }
@@ -314,7 +314,7 @@ fn exit_kind(exit: GuardExit, stop_asked: bool, log: &LogTail) -> ExitKind {
     }
 }
 
-/// Does work on files beside the runtime's threads.
+/// Runs file I/O on a blocking thread.
 pub async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> std::io::Result<T> + Send + 'static,
 ) -> std::io::Result<T> {

@@ -7,7 +7,7 @@ use std::fmt;
 pub enum ReplayWait {
     /// A session on the follower has a lock or a snapshot that the change conflicts with.
     Session,
-    /// The follower is told to stay behind.
+    /// The replica has a configured apply delay.
     Delay,
 }
 

@@ -16,7 +16,7 @@ pub struct UserSession {
     pub application: String,
     /// PostgreSQL's `backend_type`.
     pub kind: String,
-    /// With its literals, and perhaps cut short.
+    /// The statement's text with its literals, possibly truncated.
     pub statement: String,
     pub wait: Wait,
     /// The age of its statement, or the time since its last one.
@@ -25,7 +25,7 @@ pub struct UserSession {
     pub blocked_by: Vec<u64>,
 }
 
-/// The activity of a session at one moment.
+/// A session's wait event at the time of a sample.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Wait {
     /// It runs, or waits for a processor.
@@ -46,7 +46,7 @@ pub enum Wait {
 /// A connection of the administrator that is used for nothing else.
 #[async_trait]
 pub trait SessionMonitor: Send + Sync {
-    /// The sessions at this moment. Finding their blockers takes the engine's lock tables, so samples go without.
+    /// Lists the current sessions. Finding their blockers takes the engine's lock tables, so samples go without.
     async fn sessions(&self, with_blockers: bool) -> Result<Vec<UserSession>, EngineError>;
 
     /// Ends a user's session. False if there is none with this id.

@@ -1,4 +1,4 @@
-//! The parameters that an engine has, as a running server describes them, and how far a server has taken those that it was given.
+//! The parameters that an engine has, as a running server describes them, and the status of applying them.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +47,7 @@ pub struct SettingInfo {
     pub description: String,
 }
 
-/// How far a running server has taken its parameters.
+/// The status of applying parameters to a running server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SettingsTaken {
     /// Whether a parameter waits for the next start.

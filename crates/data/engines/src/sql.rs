@@ -30,14 +30,14 @@ pub struct TemporaryFiles {
     pub shared_bytes: u64,
 }
 
-/// A server's work, by its own statistics. Totals count from some moment in the past. An engine may lack a figure.
+/// A server's work, by its own statistics. Totals count from an arbitrary earlier time. An engine may lack a figure.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Activity {
     /// Users' sessions, with those that read changes from the log.
     pub connections: f64,
-    /// Those that run a statement.
+    /// Sessions that run a statement.
     pub active: f64,
-    /// Those that wait for a lock.
+    /// Sessions that wait for a lock.
     pub blocked: f64,
     /// Reads and writes that wait for the disk.
     pub disk_queue: f64,
@@ -70,9 +70,9 @@ pub struct Activity {
 /// Totals of reads, or of writes.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct IoTime {
-    /// Their number.
+    /// The number of operations.
     pub operations: f64,
-    /// Their time.
+    /// The total time of the operations.
     pub seconds: f64,
 }
 
@@ -100,7 +100,7 @@ pub trait SqlServer: Any + Send + Sync {
     /// Opens a connection that watches its users' sessions.
     async fn monitor_sessions(&self) -> Result<Box<dyn SessionMonitor>, EngineError>;
 
-    /// Its part in switchovers.
+    /// The server's switchover operations.
     fn cutover(&self) -> &dyn Cutover;
 
     /// Where it listens.
@@ -109,13 +109,13 @@ pub trait SqlServer: Any + Send + Sync {
     /// Waits until it has recovered and takes connections.
     async fn wait_ready(&self, within: Duration) -> Result<(), EngineError>;
 
-    /// Ends it.
+    /// Stops the server.
     async fn stop(&self, mode: StopMode, within: Duration) -> Result<ExitKind, EngineError>;
 
     /// Has it read its certificates again. Open connections go on.
     async fn reload_certificates(&self) -> Result<(), EngineError>;
 
-    /// How far it has taken its parameters.
+    /// Reports which parameters are pending a restart, refused, or without effect.
     async fn settings_taken(&self) -> Result<SettingsTaken, EngineError>;
 
     /// Brings the accounts and objects that an earlier version of Quorate made up to date.
@@ -124,7 +124,7 @@ pub trait SqlServer: Any + Send + Sync {
     /// Gives the master user a password, by its verifier.
     async fn set_master_password(&self, user: &str, verifier: &str) -> Result<(), EngineError>;
 
-    /// Has it know who keeps a password while others log in with tokens.
+    /// Updates the server's list of users who keep password logins while others use tokens.
     async fn keep_password_users(&self) -> Result<(), EngineError>;
 
     /// Whether no client's cancel request can end a commit's wait for the standby.
@@ -150,7 +150,7 @@ pub trait SqlServer: Any + Send + Sync {
     /// Bytes of log that a primary keeps because users ask for it: by a replication slot, or by a retention of binary logs.
     async fn log_bytes_held_by_users(&self) -> Result<u64, EngineError>;
 
-    /// Whether a follower receives its log at this moment.
+    /// Whether this follower is currently streaming its source's log.
     async fn is_streaming(&self) -> Result<bool, EngineError>;
 
     /// Returns once every commit waits for this standby. With `is_promised` they go on waiting after an error.
@@ -167,7 +167,7 @@ pub trait SqlServer: Any + Send + Sync {
     /// Has a primary that was replaced by plan cut off its replicas, and send its standby the rest. The caller ends it.
     async fn send_rest(&self, within: Duration) -> Result<(), EngineError>;
 
-    /// A sentence for clients that read changes from the log, after a failover; none if they go on as they were.
+    /// A warning for CDC clients, after a failover; none if they go on as they were.
     async fn warning_for_log_readers(&self) -> Result<Option<&'static str>, EngineError>;
 
     /// Gathers the planner's statistics that a major upgrade has left behind.
@@ -183,10 +183,10 @@ pub trait SqlServer: Any + Send + Sync {
     /// A text that changes whenever a transaction ends. `copy` names the copy that the server runs on.
     async fn ended(&self, copy: &str) -> Result<String, EngineError>;
 
-    /// A place in the log with all before it on disk, and the text of [`SqlServer::ended`] until something ends beyond it.
+    /// A log position up to which everything is on disk, and the text of [`SqlServer::ended`] until something ends beyond it.
     async fn mark(&self, copy: &str) -> Result<(LogPlace, String), EngineError>;
 
-    /// About `bytes_max` of the log between two places.
+    /// About `bytes_max` of the log between two positions.
     async fn log_between(
         &self,
         after: &LogPlace,
@@ -204,7 +204,7 @@ pub trait SqlServer: Any + Send + Sync {
 /// Brings a server's data to another major version, in a copy beside it.
 #[async_trait]
 pub trait UpgradeTool: Send + Sync {
-    /// Makes the copy's place, and checks whether the data can be brought over, while its server runs.
+    /// Creates the copy's folder, and checks whether the data can be upgraded, while its server runs.
     async fn check(&self) -> Result<(), EngineError>;
 
     /// The last step before the server is stopped.

@@ -18,8 +18,8 @@ const UNLOCK_WAIT: Duration = Duration::from_secs(3);
 const GONE_WAIT: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Waits for the earlier guard to let go of the folder, kills what no guard looks after in `data`, and
-/// removes sockets and the `stale` files that would make an engine believe in an earlier one.
+/// Waits for the earlier guard to let go of the folder, kills orphaned processes in `data`, and removes sockets and the `stale`
+/// files that would make an engine believe in an earlier one.
 pub async fn clear(
     folder: &EngineFolder,
     data: &Path,
@@ -76,8 +76,8 @@ fn is_locked(lock: &Path) -> Result<bool, EngineError> {
     }
 }
 
-/// Kills every process whose working folder is `data`: all of a server's processes have it so.
-/// Only to be called when no living guard looks after them.
+/// Kills every process whose working folder is `data`: all of a server's processes have it so. Only to be called when no living
+/// guard supervises them.
 pub(crate) async fn sweep(data: &Path) -> Result<(), EngineError> {
     let since = Instant::now();
     loop {
@@ -102,7 +102,7 @@ fn processes_in(named: &Path) -> Vec<Pid> {
     let Ok(data) = fs::canonicalize(named) else {
         return Vec::new();
     };
-    // One in a root has the folder mounted under the name that it was given, links of the host or not.
+    // A process in an engine root sees the folder under its given name, without the host's symlinks resolved.
     let is_there = |workdir: &Path| workdir == data || workdir == named;
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     entries

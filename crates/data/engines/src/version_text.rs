@@ -1,9 +1,9 @@
-//! What an engine's program prints when it is asked for its version.
+//! Captures the version output of an engine's program.
 
 use std::io;
 use std::process::Command;
 
-/// A program that was killed says nothing of what is installed: when memory runs out, the kernel kills whom it likes.
+/// Attempts to run the program. A kill says nothing about the installation: the OOM killer may pick any process.
 const TRIES: usize = 5;
 
 /// Runs the command to its end. One that fails and prints nothing fails with its complaint.

@@ -1,4 +1,4 @@
-//! Places in PostgreSQL's write-ahead log.
+//! Positions in PostgreSQL's write-ahead log.
 
 use std::fmt;
 use std::str::FromStr;

@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 
-/// What a missing zone is made from.
+/// The source of a time zone that the system lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ZoneSource {
     /// Another name of the same zone, which the system has.

@@ -149,7 +149,7 @@ async fn a_replica_follows_refuses_writes_takes_over_by_hand_and_keeps_its_data(
     // A hand-over loses nothing and turns the roles.
     let within = Duration::from_secs(10);
     until("the hand-over begins", async || {
-        // The primary takes a replica for online a moment after the link is up.
+        // The primary considers a replica online shortly after the link is up.
         let asked = first.client().hand_over(two.config.listen, within).await;
         asked.is_ok()
     })

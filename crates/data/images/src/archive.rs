@@ -20,7 +20,7 @@ const INDEX: &str = "index.json";
 const LIST_BYTES_MAX: u64 = 4 << 20;
 /// A list may name lists, as one of several processors' images within that of the archive.
 const DEPTH_MAX: u32 = 3;
-/// Under these the archive tells what an image is called: Docker's, then everybody's.
+/// The annotations that hold an image's name: Docker's, then the standard one.
 const NAMES: [&str; 2] = [
     "io.containerd.image.name",
     "org.opencontainers.image.ref.name",
@@ -144,7 +144,7 @@ impl Contents<'_> {
                     Some(processor) if processor == own_processor() => {
                         images.push(self.image(name, &entry.digest, &manifest)?);
                     }
-                    // Statements about images come in the form of images.
+                    // Attestations are listed like images.
                     None | Some("" | "unknown") => {}
                     Some(processor) => others.push(processor.to_owned()),
                 }
@@ -185,7 +185,7 @@ fn parse<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, ImageError> 
         .map_err(|e| ImageError::Damaged(format!("a list in it cannot be read: {e}")))
 }
 
-/// As images name it.
+/// This host's architecture, as OCI images name it.
 fn own_processor() -> &'static str {
     match std::env::consts::ARCH {
         "x86_64" => "amd64",

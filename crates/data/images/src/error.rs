@@ -1,4 +1,4 @@
-//! What can go wrong with an image, in words that say what to do next.
+//! Image errors, with messages that say what to do next.
 
 use std::io;
 use std::path::PathBuf;
@@ -9,17 +9,17 @@ pub enum ImageError {
     /// The operating system refused something.
     #[error("{doing}: {cause}")]
     Io {
-        /// What was being done, with the path.
+        /// The operation that failed, with the path.
         doing: String,
         /// The system's error.
         cause: io::Error,
     },
-    /// The name is none that a registry could know.
+    /// An invalid image reference.
     #[error("`{name}` is not a valid image name ({why}): use a name such as `postgres:17.4`")]
     Name {
-        /// What was asked for.
+        /// The requested name.
         name: String,
-        /// What is wrong with it.
+        /// Why the name is invalid.
         why: String,
     },
     /// The registry did not give the image.
@@ -27,7 +27,7 @@ pub enum ImageError {
     Registry {
         /// The image.
         name: String,
-        /// The registry's words, or those of the connection to it.
+        /// The error message of the registry or of the connection.
         why: String,
     },
     /// A file that is no archive of an image.
@@ -38,7 +38,7 @@ pub enum ImageError {
     Archive {
         /// The file.
         path: PathBuf,
-        /// What is missing in it.
+        /// Why the file is unusable.
         why: String,
     },
     /// An image that is damaged, cut short or made to do harm.
@@ -47,7 +47,7 @@ pub enum ImageError {
 }
 
 impl ImageError {
-    /// Adds what was being done to an error of the operating system.
+    /// Wraps an OS error with the operation that failed.
     pub(crate) fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> ImageError {
         let doing = doing.into();
         move |cause| ImageError::Io { doing, cause }

@@ -19,15 +19,15 @@ use crate::unpack::{Image, Layer, Progress};
 
 /// How long a registry may be silent.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
-/// Tries in a row that get no further, as Docker has them.
+/// Maximum consecutive attempts without progress, as in Docker.
 const TRIES_MAX: u32 = 5;
-/// The pause after the first of them; the pauses double.
+/// Initial retry backoff, which doubles with each attempt.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Where images come from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Registry {
-    /// What comes before names without a `/`, as in `docker.io/library`.
+    /// The prefix for names without a `/`, as in `docker.io/library`.
     pub short_names: String,
     /// Name and password, for a registry that wants them.
     pub login: Option<(String, String)>,
@@ -44,7 +44,7 @@ pub async fn pull(
     progress: &mut (dyn FnMut(Progress) + Send),
 ) -> Result<Image, ImageError> {
     let image = reference(registry, name)?;
-    // Another part of the program may have chosen it already.
+    // A crypto provider may already be installed.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let client = Client::try_from(ClientConfig {
         protocol: protocol(image.resolve_registry()),
@@ -105,7 +105,7 @@ struct Download<'a> {
 }
 
 impl Download<'_> {
-    /// Fetches the layer. After a cut it asks for the rest, for as long as tries get further than those before.
+    /// Downloads the layer. Resumes after an interruption, as long as attempts make progress.
     async fn finish(&mut self, fetched: &mut (dyn FnMut(u64) + Send)) -> Result<(), ImageError> {
         let mut file = File::create(&self.layer.file)
             .await
@@ -225,7 +225,7 @@ fn protocol(registry: &str) -> ClientProtocol {
     }
 }
 
-/// What went wrong, with what lies behind it: the library's own words end at "error sending request".
+/// The error message with its causes: the library's own message ends at "error sending request".
 fn reason(error: &OciDistributionError) -> String {
     let mut words = vec![error.to_string()];
     let mut cause = std::error::Error::source(error);

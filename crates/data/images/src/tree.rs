@@ -14,7 +14,7 @@ use tar::{Archive, Entry, EntryType};
 
 use crate::error::ImageError;
 
-/// An entry of this name takes away the one that has the rest of it, in the layers below.
+/// The prefix of a whiteout entry, which deletes the named file of the lower layers.
 const WHITEOUT: &str = ".wh.";
 /// An entry of this name takes away all that the layers below have in its folder.
 const OPAQUE: &str = ".wh..wh..opq";
@@ -27,7 +27,7 @@ pub(crate) struct Tree {
     root: PathBuf,
     /// Folders get their permissions in the end: some would not let their owner write.
     modes: BTreeMap<PathBuf, u32>,
-    /// What the present layer has brought.
+    /// Paths that the current layer has added.
     fresh: BTreeSet<PathBuf>,
 }
 
@@ -104,7 +104,7 @@ impl Tree {
             EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
                 let mut file = File::create_new(&place)?;
                 io::copy(&mut entry, &mut file)?;
-                // Nobody gets the rights of a file's owner by running it.
+                // Clears the setuid and setgid bits.
                 file.set_permissions(fs::Permissions::from_mode(mode | 0o400))?;
             }
             EntryType::Symlink => symlink(target(&entry)?, &place)?,

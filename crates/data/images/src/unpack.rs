@@ -14,7 +14,7 @@ use crate::tree::Tree;
 /// An image whose layers are on this host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Image {
-    /// What it is called, as in `docker.io/library/postgres:17.4`; empty when nothing says so.
+    /// The image's name, as in `docker.io/library/postgres:17.4`; empty if unknown.
     pub name: String,
     /// The digest of its manifest, which names those of its layers.
     pub digest: String,
@@ -30,7 +30,7 @@ pub(crate) struct Layer {
     pub(crate) size: u64,
 }
 
-/// How far one is.
+/// Progress of pulling or unpacking an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress {
     /// Bytes of a layer have come from the registry.
@@ -88,7 +88,7 @@ pub fn unpack(
             layer: at + 1,
             of: image.layers.len(),
         });
-        // What it is packed with is told by its first bytes: names of types differ among those who make images.
+        // Detect the compression by its magic bytes: media types differ among image builders.
         let mut start = [0; 4];
         let known = layer.read()?.read(&mut start).unwrap_or(0);
         let mut bytes = Checked::new(layer.read()?);

@@ -18,7 +18,7 @@ use crate::writes::UNLOGGED;
 const NOT_VALID_PASSWORD: u16 = 1819;
 const MAKE_MASTER: &str = "create the master user";
 
-/// What RDS grants to the master user.
+/// The privileges that RDS grants to the master user.
 const MARIADB_PRIVILEGES: &str = "SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, RELOAD, PROCESS, REFERENCES, INDEX, ALTER, \
     SHOW DATABASES, CREATE TEMPORARY TABLES, LOCK TABLES, EXECUTE, REPLICATION SLAVE, BINLOG MONITOR, CREATE VIEW, SHOW VIEW, \
     CREATE ROUTINE, ALTER ROUTINE, CREATE USER, EVENT, TRIGGER, DELETE HISTORY, SLAVE MONITOR, SET USER";
@@ -26,7 +26,7 @@ const MARIADB_PRIVILEGES: &str = "SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, 
 const MYSQL_PRIVILEGES: &str = "SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, RELOAD, PROCESS, REFERENCES, INDEX, ALTER, \
     SHOW DATABASES, CREATE TEMPORARY TABLES, LOCK TABLES, EXECUTE, REPLICATION SLAVE, REPLICATION CLIENT, CREATE VIEW, SHOW VIEW, \
     CREATE ROUTINE, ALTER ROUTINE, CREATE USER, EVENT, TRIGGER, CREATE ROLE, DROP ROLE";
-/// Those that each version of MySQL has some of. The last three let dumps keep their definers.
+/// Further master user privileges, of which each MySQL version has a subset. The last three let dumps keep their definers.
 const MYSQL_MORE_PRIVILEGES: [&str; 11] = [
     "APPLICATION_PASSWORD_ADMIN",
     "FLUSH_OPTIMIZER_COSTS",
@@ -46,7 +46,7 @@ const MARIADB_MORE_PRIVILEGES: [&str; 1] = ["SHOW CREATE ROUTINE"];
 /// MySQL's role with the master user's privileges, by which it makes other administrators.
 const SUPERUSER_ROLE: &str = "rds_superuser_role";
 
-/// What a cluster's first accounts and database are.
+/// A cluster's initial accounts and database.
 #[derive(Debug, Clone)]
 pub struct Bootstrap {
     /// The master user's name.
@@ -97,7 +97,7 @@ pub async fn bootstrap(server: &RunningMysql, want: &Bootstrap) -> Result<(), En
     run("flush the tables", String::from("FLUSH TABLES")).await
 }
 
-/// Logs nothing where the role is whole.
+/// Creates the superuser role. Writes nothing to the binlog if the role is complete.
 async fn make_superuser_role(server: &RunningMysql) -> Result<(), EngineError> {
     const DOING: &str = "create the master user's role";
     let is_whole =
@@ -112,7 +112,7 @@ async fn make_superuser_role(server: &RunningMysql) -> Result<(), EngineError> {
     server.run(DOING, &grant).await
 }
 
-/// Makes an account that may follow the binary log, and comes in by its certificate alone.
+/// Makes an account that may follow the binary log, and authenticates by its certificate alone.
 pub(crate) async fn make_certified(
     server: &RunningMysql,
     user: &str,
@@ -143,8 +143,8 @@ pub(crate) async fn make_certified(
         .await
 }
 
-/// Makes an account without a password though users have installed a policy that asks for one. A policy judges no hash, and no
-/// change of the table. The account gets its name last, so that one of that name is always whole.
+/// Makes an account without a password though users have installed a policy that asks for one. A policy validates neither a hash
+/// nor a direct change of the table. The account gets its name last, so that one of that name is always complete.
 fn past_policy(
     server: &RunningMysql,
     account: &str,
@@ -192,7 +192,7 @@ pub async fn keep_up(server: &RunningMysql, master_user: &str) -> Result<(), Eng
     load_time_zones(server).await
 }
 
-/// Sets the master user's password. As in RDS this gives the user back, too, and what was taken from it.
+/// Sets the master user's password. As in RDS this also recreates a dropped user and restores revoked privileges.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -207,7 +207,7 @@ pub async fn set_master_password(
     Ok(())
 }
 
-/// As [`set_master_password`], for this server alone: followers hear nothing of it.
+/// As [`set_master_password`], for this server alone: the change is not replicated.
 pub(crate) async fn set_own_master_password(
     server: &RunningMysql,
     master_user: &str,
@@ -237,7 +237,7 @@ async fn master_statements(
     ])
 }
 
-/// What the master user is granted, as a list.
+/// The master user's privileges, as a list for GRANT.
 pub(crate) async fn master_privileges(server: &RunningMysql) -> Result<String, EngineError> {
     match server.flavour() {
         Flavour::Mariadb => with_known(server, MARIADB_PRIVILEGES, &MARIADB_MORE_PRIVILEGES).await,

@@ -63,7 +63,7 @@ pub(crate) async fn read(server: &RunningMysql) -> Result<Activity, EngineError>
     })
 }
 
-/// Of reads and of writes. A server without our module has none.
+/// The totals of reads and of writes. A server without our module has none.
 fn io_totals(file: &Path) -> io::Result<[Option<IoTime>; 2]> {
     // The folder belongs to the engine's account.
     let flags = OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK;

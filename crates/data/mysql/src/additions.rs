@@ -1,5 +1,4 @@
-//! What a server gets beside its installation: plugins, a collation, and a module for commits that
-//! wait.
+//! Our additions to a server's installation: plugins, a collation, and a module for commits that wait.
 
 use std::path::PathBuf;
 
@@ -12,19 +11,19 @@ use crate::running::RunningMysql;
 use crate::server::MysqlHost;
 use crate::{collations, in_step, plugin};
 
-/// What could be had.
+/// The additions that are available for a server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Additions {
     /// The installation's plugins and ours.
     pub(crate) plugins: Option<Plugins>,
-    /// With the installation's collations and one more.
+    /// The folder with the installation's collations and MySQL 8's default one.
     pub(crate) collations: Option<PathBuf>,
-    /// Preloaded, so that commits wait to the end.
+    /// The preloaded module that keeps a commit's wait for the standby from ending early.
     pub(crate) in_step: Option<PathBuf>,
 }
 
 impl Additions {
-    /// What there is for the host's version; made where it is missing.
+    /// Returns the additions for the host's version, and creates missing ones.
     pub(crate) async fn provide(
         host: &MysqlHost,
         paths: &MysqlPaths,
@@ -46,7 +45,8 @@ impl Additions {
 }
 
 impl MysqlHost {
-    /// What its servers lack of these additions, one sentence each. No server may run on `paths`, where they are tried.
+    /// Describes the additions that this installation's servers lack, one sentence each. No server may run on `paths`, where they
+    /// are tried.
     pub(crate) async fn losses(&self, paths: &MysqlPaths) -> Vec<String> {
         let flavour = self.install.flavour;
         let version = self.install.version;
@@ -69,13 +69,13 @@ impl MysqlHost {
 }
 
 impl RunningMysql {
-    /// Writes something by which a trial sees that a follower follows.
+    /// Writes a marker with which a smoke test checks replication.
     pub(crate) async fn write_trial_mark(&self) -> Result<(), EngineError> {
         self.run("write to the server", "CREATE DATABASE trial")
             .await
     }
 
-    /// Whether that has arrived here.
+    /// Whether the smoke test's marker has replicated to this server.
     pub(crate) async fn has_trial_mark(&self) -> Result<bool, EngineError> {
         let rows = self
             .ask("query the follower", "SHOW DATABASES LIKE 'trial'")

@@ -14,7 +14,7 @@ use crate::ADMIN_USER;
 use crate::error::mysql_error;
 use crate::flavour::Flavour;
 
-/// The longest that one statement of the administrator runs, or that the server may take to let it in.
+/// Timeout for the administrator's statements and logins.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(10);
 const PACKET_BYTES_MAX: usize = 16 << 20;
 const IDLE_SECONDS_MAX: usize = 28_800;
@@ -96,7 +96,7 @@ impl AdminConnection {
         self.begun.load(Ordering::Relaxed)
     }
 
-    /// An option file with which a tool comes in as the administrator.
+    /// An option file with which a tool logs in as the administrator.
     pub(crate) fn option_file(&self) -> String {
         let password = self.options.pass();
         let socket = self.options.socket();
@@ -107,7 +107,7 @@ impl AdminConnection {
         )
     }
 
-    /// Lets a connection be made, and keeps it.
+    /// Opens a connection and caches it.
     pub(crate) async fn connect(&self) -> Result<(), mysql_async::Error> {
         let connection = self.open().await?;
         *self.kept.lock().await = Some(connection);
@@ -179,12 +179,12 @@ impl AdminConnection {
     }
 }
 
-/// A name in its quotes.
+/// Quotes an SQL identifier.
 pub(crate) fn identifier(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
-/// Text in its quotes, whatever `sql_mode` says of backslashes: there may be none.
+/// Quotes an SQL string literal. Backslashes are rejected, because their meaning depends on `sql_mode`.
 pub(crate) fn literal(text: &str) -> Result<String, EngineError> {
     if text.contains('\\') || text.contains(char::is_control) {
         return Err(EngineError::Parameter {

@@ -1,4 +1,4 @@
-//! The binary log on its way to an archive.
+//! Binlog archiving.
 //!
 //! Each copy of an instance's data has a binary log of its own, and a promotion goes on in another one. All of them have the
 //! same transactions in the same order: how many there are says where one log is left for the next.
@@ -26,12 +26,12 @@ const DOING: &str = "look for the log";
 const LOG_STATUS_SINCE: MysqlVersion = MysqlVersion(8, 2, 0);
 
 impl RunningMysql {
-    /// Where the log ends, of which all is on disk, of the copy with this name.
+    /// The durable end of the binlog of the named copy.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Unexpected`].
     pub async fn log_end(&self, copy: &str) -> Result<BinlogPlace, EngineError> {
-        // In this order: the number may be that of an earlier place.
+        // In this order: the number may be that of an earlier position.
         let flavour = self.flavour();
         let is_renamed = flavour == Flavour::Mysql && self.version() >= LOG_STATUS_SINCE;
         let status = if is_renamed {
@@ -53,8 +53,8 @@ impl RunningMysql {
         })
     }
 
-    /// Where the log lies that follows `after` and reaches to `end`: some `bytes_max` of it. After a promotion it begins
-    /// with a file of this server's.
+    /// The binlog's byte ranges from `after` towards `end`, about `bytes_max` in all. After a promotion it begins with a file of
+    /// this server's.
     ///
     /// # Errors
     /// [`EngineError::Mysql`]; [`EngineError::LogGap`] when the server has no log that follows, or none that gives a copy its data.
@@ -128,16 +128,17 @@ impl RunningMysql {
     /// [`EngineError::Io`].
     pub fn held_back_bytes(&self, archived: &BinlogPlace) -> Result<u64, EngineError> {
         let files = self.log_files()?;
-        // After a promotion the place is in another copy's log.
+        // After a promotion the position is in another copy's log.
         let from = files.iter().position(|file| *file == archived.file);
         let data = self.paths().data();
         let found = files[from.unwrap_or(0)..].iter();
-        // A file that is gone takes no room.
+        // A file that is gone takes no space.
         let found = found.filter_map(|file| fs::metadata(data.join(file)).ok());
         Ok(found.filter(is_held_back).map(|file| file.len()).sum())
     }
 
-    /// Fails at a statement in the parts that gives no copy the server's data. The first `archived` transactions are old.
+    /// Fails at a statement in the parts whose replay would not reproduce the server's data. The first `archived` transactions
+    /// are old.
     async fn check_statements(&self, parts: &[LogPart], archived: u64) -> Result<(), EngineError> {
         let flavour = self.flavour();
         for part in parts {
@@ -206,7 +207,7 @@ impl RunningMysql {
     }
 }
 
-/// The question for what a server has logged.
+/// The query for the GTIDs that a server has logged.
 pub(crate) fn logged_by(flavour: Flavour) -> &'static str {
     match flavour {
         Flavour::Mariadb => "SELECT @@GLOBAL.gtid_binlog_pos AS at",

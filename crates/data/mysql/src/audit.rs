@@ -9,7 +9,7 @@ use crate::running::RunningMysql;
 
 const DOING: &str = "set the audit plugin";
 
-/// Has the server log by its plugin, with these variables; or not, where there are none.
+/// Enables audit logging with these variables, or disables it if there are none.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], also where the host lacks the plugin; [`EngineError::Parameter`], [`EngineError::Timeout`].

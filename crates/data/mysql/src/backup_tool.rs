@@ -1,7 +1,7 @@
 //! A copy of a working MariaDB by `mariadb-backup`.
 //!
-//! The tool copies InnoDB's files beside its redo log, and holds commits back only at the very end. No server starts on such a copy
-//! before the tool has *prepared* it. A copy into a folder is prepared at once, and a streamed one where it is laid down.
+//! The tool copies InnoDB's files beside its redo log, and holds commits back only at the very end. No server starts on such a
+//! copy before the tool has *prepared* it. A copy into a folder is prepared at once, and a streamed one where it is restored.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -24,7 +24,7 @@ const TOOL: &str = "mariadb-backup";
 const TOOLS_FILES: [&str; 3] = ["xtrabackup_", "mariadb_backup_", "backup-my.cnf"];
 
 impl MysqlInstall {
-    /// Whether it is a MariaDB without the tool.
+    /// Whether this is a MariaDB installation without mariadb-backup.
     #[must_use]
     pub fn lacks_backup_tool(&self) -> bool {
         self.flavour == Flavour::Mariadb && !self.program(TOOL).is_absolute()
@@ -45,7 +45,7 @@ impl CopyStream {
     /// Gives each of InnoDB's tablespaces to `store`. Answers the folder that has all other files then. Blocks.
     ///
     /// # Errors
-    /// Those of `store` and of the files; also when the stream is no whole copy.
+    /// Errors of `store` and of file I/O, or an incomplete stream.
     pub fn read(
         self,
         store: impl FnMut(&Path, &mut dyn Read) -> io::Result<()>,
@@ -111,7 +111,7 @@ impl RunningMysql {
             option("defaults-file", &account),
             option("target-dir", target),
             "--backup".into(),
-            // Commits wait for the tool's last look at the redo log, which comes once a second by default.
+            // Commits wait for the tool's last poll of the redo log, which comes once a second by default.
             "--log-copy-interval=10".into(),
         ])
     }
@@ -158,7 +158,7 @@ fn has_changed_other_tables(data: &Path) -> io::Result<bool> {
         .any(|field| ENGINES.contains(&field)))
 }
 
-/// Gives a copy the binary log up to the place that the tool has noted in it, unless the copy cannot be trusted.
+/// Gives a copy the binary log up to the position that the tool has noted in it, unless the copy cannot be trusted.
 fn complete(from: &Path, copy: &Path) -> io::Result<()> {
     if has_changed_other_tables(from)? {
         return Err(io::Error::other(

@@ -55,7 +55,7 @@ pub(crate) fn number_of(name: &str) -> io::Result<u64> {
     number.ok_or_else(|| io::Error::other(format!("{name} is no file of a binary log")))
 }
 
-/// Has the first bytes of a file say that its server has closed it.
+/// Clears the in-use flag in a binlog file's header.
 pub(crate) fn mark_as_closed(head: &mut [u8]) {
     if let Some(flags) = head.get_mut(MAGIC.len() + FLAGS_AT) {
         *flags &= !IN_USE;
@@ -91,7 +91,7 @@ pub(crate) fn previous(path: &Path) -> io::Result<GtidSet> {
     Err(io::Error::other(why))
 }
 
-/// The place in a server's binary log where a set of its transactions ends.
+/// The position in a server's binary log where a set of its transactions ends.
 pub(crate) fn end_of(data: &Path, set: &GtidSet) -> io::Result<(String, u64)> {
     for name in log_files(data)?.into_iter().rev() {
         let file = data.join(&name);
@@ -119,10 +119,10 @@ pub(crate) fn first_for_recovery(path: &Path) -> io::Result<Option<String>> {
     Ok(None)
 }
 
-/// What an event is for.
+/// The kind of a binlog event.
 #[derive(Debug)]
 pub(crate) enum Event {
-    /// The first of a file: how the others are read.
+    /// The format description event that starts each file.
     Format {
         /// Whether the server never closed the file.
         in_use: bool,
@@ -137,7 +137,7 @@ pub(crate) enum Event {
     Note,
 }
 
-/// A transaction's name and time.
+/// A transaction's GTID and time.
 #[derive(Debug)]
 pub(crate) struct Transaction {
     /// The server that numbered it, as in a [`GtidSet`].
@@ -163,7 +163,7 @@ pub(crate) struct LogReader {
     /// Where the present event begins and ends.
     at: u64,
     end: u64,
-    /// What was read of the present event, and how much of it was not.
+    /// The bytes of the current event read so far, and the number still unread.
     read: Vec<u8>,
     unread: u64,
 }
@@ -188,7 +188,7 @@ impl LogReader {
         })
     }
 
-    /// Has the next event be the one that begins at `position`; the first one, where that lies before it.
+    /// Seeks to the event at `position`, or to the first event if the position is before it.
     pub(crate) fn go_to(&mut self, position: u64) -> io::Result<()> {
         self.end = position.max(MAGIC.len() as u64);
         self.unread = 0;
@@ -203,7 +203,8 @@ impl LogReader {
         Ok(statement(self.body()?))
     }
 
-    /// Whether the present event of a relay log says that its source goes on in the file `name`, or in another. None for other events.
+    /// Whether the present event of a relay log rotates its source's binlog to the file `name`, or to another. None for other
+    /// events.
     pub(crate) fn turns_to(&mut self, name: &str) -> io::Result<Option<bool>> {
         if self.read.get(4) != Some(&ROTATE) {
             return Ok(None);
@@ -288,8 +289,8 @@ impl LogReader {
         Ok(false)
     }
 
-    /// Shows each statement between here and `end`. A reader that is at a file's start passes over the first `known` transactions
-    /// of the whole log.
+    /// Visits each statement between here and `end`. A reader that is at a file's start passes over the first `known`
+    /// transactions of the whole log.
     pub(crate) fn each_statement(
         &mut self,
         end: u64,

@@ -40,7 +40,7 @@ const BLOCKERS: &str = "SELECT holder.processlist_id FROM performance_schema.met
     WHERE wanted.lock_status = 'PENDING' AND wanted.lock_type = 'EXCLUSIVE' AND held.lock_status = 'GRANTED'
         AND applier.name <> holder.name";
 
-/// The settings that a reader with these parameters needs for this.
+/// The settings that a reader with these parameters needs to find the sessions that block its applier.
 pub(crate) fn settings(
     parameters: &BTreeMap<String, String>,
 ) -> impl Iterator<Item = (String, String)> {

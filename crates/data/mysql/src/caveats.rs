@@ -12,7 +12,7 @@ use crate::words::Words;
 
 /// The comment on the `DROP` that MariaDB logs when a `CREATE OR REPLACE TABLE` drops the old table and then fails.
 const FAILED_REPLACEMENT: &[u8] = b"/* Generated to handle failed CREATE OR REPLACE */";
-/// The routines whose definer lacks a right to them. An applier would have granted it.
+/// The routines whose definer lacks a privilege on them. An applier would have granted it.
 const UNGRANTED: &str = "SELECT 1 FROM mysql.proc p JOIN mysql.user u ON CONCAT(u.User, '@', u.Host) = BINARY p.definer \
     WHERE p.db NOT IN ('mysql', 'sys') AND 'N' IN (u.Execute_priv, u.Alter_routine_priv) \
     AND NOT EXISTS (SELECT 1 FROM mysql.db d WHERE d.User = u.User AND d.Host = u.Host AND p.db LIKE d.Db \
@@ -20,7 +20,7 @@ const UNGRANTED: &str = "SELECT 1 FROM mysql.proc p JOIN mysql.user u ON CONCAT(
     AND NOT EXISTS (SELECT 1 FROM mysql.procs_priv g WHERE g.User = u.User AND g.Host = u.Host AND g.Db = p.db \
         AND g.Routine_name = p.name) LIMIT 1";
 
-/// One such difference. Shown as a sentence for users.
+/// A way in which replicas may differ from their source. Shown as a sentence for users.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Caveat {
     /// A table has the engine MEMORY.
@@ -29,7 +29,7 @@ pub enum Caveat {
     VersioningByTransaction,
     /// MariaDB: a `CREATE OR REPLACE TABLE` has failed.
     FailedReplacement,
-    /// MariaDB: a routine was created for a definer without rights to it.
+    /// MariaDB: a routine was created for a definer without privileges on it.
     RoutineOfAnother,
 }
 

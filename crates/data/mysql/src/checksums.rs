@@ -19,7 +19,7 @@ const PART_BYTES: u64 = 8 << 20;
 const PART_ROWS_MAX: u64 = 50_000;
 /// For queries that no user waits behind: lists of all tables, and a copy's parts.
 const SLOW_MAX: Duration = Duration::from_secs(600);
-/// MariaDB logs some statements a moment before other sessions see their effect.
+/// MariaDB logs some statements shortly before other sessions see their effect.
 const SETTLE: Duration = Duration::from_millis(200);
 /// How often MySQL's snapshot is taken anew, if a transaction was being committed meanwhile.
 const ATTEMPTS_MAX: u32 = 50;
@@ -55,7 +55,7 @@ struct Reader {
 }
 
 impl RunningMysql {
-    /// Takes checksums from a place in the rotation on, until the deadline.
+    /// Takes checksums from a position in the rotation on, until the deadline.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Io`].

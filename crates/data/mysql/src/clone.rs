@@ -30,7 +30,7 @@ impl RunningMysql {
         Ok(!self.session().ask(DOING, PLUGIN).await?.is_empty())
     }
 
-    /// Answers for what clients may have had to wait.
+    /// Copies the server with the clone plugin. Returns why clients may have had to wait.
     pub(crate) async fn copy_by_plugin(&self, to: CopyPlace) -> Result<Option<Wait>, EngineError> {
         let from = self.paths().data();
         let data = to.server.paths().data();
@@ -57,7 +57,7 @@ impl RunningMysql {
 
     /// Clones InnoDB into `data`, and copies the files of other engines into `aside`. True if there are such tables.
     ///
-    /// The plugin does not tell its moment beforehand, so those tables take no writes for all of its time.
+    /// The plugin does not report its consistency point beforehand, so those tables take no writes for all of its time.
     async fn clone_with_others(&self, data: &Path, aside: &Path) -> Result<bool, EngineError> {
         let others = self.tables_without_transactions().await?;
         let locks = self.session();

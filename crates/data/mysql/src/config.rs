@@ -23,7 +23,7 @@ use crate::standing::{self, CHARACTER_SET, LOADED};
 
 /// Whether events run. On a server that follows none does.
 pub(crate) const EVENT_SCHEDULER: &str = "event_scheduler";
-/// MariaDB's for `utf8mb4`, until version 11.4.
+/// MariaDB's default collation for `utf8mb4`, until version 11.4.
 const MARIADB_COLLATION: &str = "utf8mb4_general_ci";
 
 /// The role of a server in replication.
@@ -39,28 +39,28 @@ pub enum MysqlRole {
         /// Whether all that it writes comes from a server that it follows: it then takes nothing from clients, and logs for
         /// followers of its own what it applies.
         replicates: bool,
-        /// Its part in putting each commit on two servers before the client gets an answer.
+        /// The server's role in semi-synchronous replication.
         pair: Pair,
     },
     /// Follows, over files that are thrown away when it crashes: it syncs nothing.
     Reader,
 }
 
-/// A server's part in a pair of which both have a commit before a client hears of it.
+/// A server's role in semi-synchronous replication, where both servers have a commit before the client is answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Pair {
-    /// None, or one that begins later.
+    /// No semi-synchronous replication, at least at startup.
     Apart,
-    /// It takes writes, and waits for the other one from its start on.
+    /// The primary, whose commits wait for the standby from startup on.
     Waits,
-    /// It follows, and answers when it has received something.
+    /// The standby, which acknowledges the events that it receives.
     Answers,
-    /// As `Answers`, over files of a server that took writes: what nobody had answered for is undone instead of committed.
+    /// As `Answers`, on a former primary's files: recovery rolls back unacknowledged transactions instead of committing them.
     Returns,
 }
 
 impl MysqlRole {
-    /// Whether it takes nothing from clients.
+    /// Whether the server only replicates, and accepts no client writes.
     pub(crate) fn follows(self) -> bool {
         match self {
             MysqlRole::Writer { replicates, .. } => replicates,
@@ -68,7 +68,7 @@ impl MysqlRole {
         }
     }
 
-    /// Whether a writer counts on what it has received.
+    /// Whether a primary relies on this server's semi-synchronous acknowledgements.
     pub(crate) fn answers(self) -> bool {
         matches!(
             self,
@@ -95,7 +95,7 @@ pub struct MysqlConfig {
     pub reads_only: bool,
     /// The answers for Aurora's drivers, where the server belongs to a cluster.
     pub aurora: Option<AuroraFacts>,
-    /// Where it asks about users that come in with tokens; none where nobody answers.
+    /// The login server that verifies users' tokens, if there is one.
     pub token_desk: Option<DeskAddress>,
 }
 
@@ -139,7 +139,7 @@ impl MysqlConfig {
             let Some(option) = option_name(name, value) else {
                 continue;
             };
-            // A name stands once, so that the last word is had below.
+            // Each name appears once, so that the settings below take precedence.
             let is_set_here = settings.contains_key(name)
                 || name == "collation_server"
                 || owned.contains_key(name);
@@ -275,7 +275,7 @@ impl MysqlConfig {
         }
         owned.extend(in_step(flavour, pair));
         if additions.in_step.is_none() && !reads {
-            // An answer stands for what is on the disk. A cluster's reader gives none.
+            // An acknowledgement must mean that the event is on disk. A cluster's reader sends none.
             owned.push(("sync_relay_log", String::from("1")));
         }
         let owned = owned.into_iter();
@@ -326,7 +326,7 @@ impl MysqlConfig {
     }
 }
 
-/// The settings of a server's part in a pair.
+/// The semi-synchronous replication settings for a server's role.
 fn in_step(flavour: Flavour, pair: Pair) -> Vec<(&'static str, String)> {
     let answers = matches!(pair, Pair::Answers | Pair::Returns);
     let mut settings = vec![

@@ -1,6 +1,6 @@
-//! A copy of a running server's data, as a crash at one moment would leave it: which way it is made.
+//! Chooses how to make a crash-consistent copy of a running server's data.
 //!
-//! The engines' own means copy while clients work (`backup_tool`, `clone`), and take some seconds however small the data is.
+//! The engines' own mechanisms copy while clients work (`backup_tool`, `clone`), and take some seconds however small the data is.
 //! Pausing the server (`still`) needs nothing of the engine, and lasts as long as the copy.
 
 use std::io::{self, Read};
@@ -23,7 +23,7 @@ const BRIEF_PAUSE_BYTES_MAX: u64 = 128 << 20;
 pub struct CopyPlace {
     /// Its folder lies within that of the server that is copied, and has no data yet.
     pub server: MysqlServer,
-    /// No event may run by it.
+    /// The configuration, which must keep scheduled events from running.
     pub config: MysqlConfig,
     /// As for [`MysqlServer::launch`].
     pub admin_password: String,

@@ -2,7 +2,7 @@
 
 use quorate_engines::EngineError;
 
-/// Adds what was being done to an error of the driver.
+/// Wraps a driver error with the operation that failed.
 pub(crate) fn mysql_error(
     doing: impl Into<String>,
 ) -> impl FnOnce(mysql_async::Error) -> EngineError {

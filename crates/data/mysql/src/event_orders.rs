@@ -1,7 +1,7 @@
 //! Which events a log enables or disables.
 //!
-//! An applier forgets that (see `events`), and the list of disabled events follows each change only a moment later. A restore may
-//! end within that moment, and logs of earlier versions have no list. So it reads the statements themselves.
+//! An applier forgets that (see `events`), and the list of disabled events follows each change with a short delay. A restore may
+//! end within that delay, and logs of earlier versions have no list. So it reads the statements themselves.
 
 use std::collections::BTreeMap;
 use std::iter::Peekable;

@@ -1,4 +1,4 @@
-//! Events, the statements that a server runs by its own clock, on servers that change places.
+//! Scheduled events on servers that change roles.
 //!
 //! A follower holds every event as one that it must not run, those that are disabled too. So whoever takes writes keeps a list of
 //! the disabled ones, which followers get as any table, and a follower that comes to lead wakes all others.
@@ -24,7 +24,7 @@ fn events(flavour: Flavour) -> &'static str {
     }
 }
 
-/// Has the list of disabled events say what is so. Writes nothing as long as it does.
+/// Reconciles the list of disabled events with their actual status. Writes nothing if they match.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -100,7 +100,7 @@ pub(crate) async fn wake_events(
         let host = literal(host)?;
         let db = identifier(&db);
         let name = identifier(&name);
-        // Whoever alters an event becomes its definer otherwise, and gives it the settings of the session.
+        // Without this, ALTER would make the current user the event's definer, and give it this session's settings.
         let wake = format!("ALTER DEFINER = {user}@{host} EVENT {db}.{name} {status}");
         let mode = literal(&mode)?;
         let collation = literal(&collation)?;

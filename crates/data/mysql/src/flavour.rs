@@ -1,8 +1,8 @@
-//! MySQL and MariaDB: two servers with one past, one protocol, and words of their own.
+//! The differences between MySQL and MariaDB, which share a protocol but not all syntax.
 
 use std::fmt;
 
-/// Which of the two a server is.
+/// Whether a server is MySQL or MariaDB.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Flavour {
     /// MariaDB.
@@ -20,7 +20,7 @@ impl Flavour {
         }
     }
 
-    /// MariaDB's word for something of replication, or MySQL's own since 8.0.26.
+    /// Translates a MariaDB replication term into this flavour's. MySQL renamed them in 8.0.26.
     pub(crate) fn word(self, mariadb: &'static str) -> &'static str {
         if self == Flavour::Mariadb {
             return mariadb;

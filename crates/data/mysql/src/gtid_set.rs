@@ -1,4 +1,4 @@
-//! MySQL's sets of transactions.
+//! MySQL's GTID sets.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,7 +8,7 @@ use std::fmt;
 pub(crate) struct GtidSet(BTreeMap<String, Vec<(u64, u64)>>);
 
 impl GtidSet {
-    /// Reads `UUID:1-5:7,UUID:3`. What has a tag is passed over.
+    /// Reads `UUID:1-5:7,UUID:3`. Tagged GTIDs are skipped.
     pub(crate) fn parse(text: &str) -> GtidSet {
         let mut set = GtidSet::default();
         for of_server in text.split(',') {

@@ -1,6 +1,6 @@
-//! The modules that servers preload so that nobody hears of a commit that the standby lacks, and no standby answers for what its
-//! disk lacks. Their sources are `module/mariadb/in_step.c` and
-//! `module/mysql/relay_sync.c`. This program carries them built.
+//! The modules that servers preload so that no client sees success for a commit that the standby lacks, and no standby
+//! acknowledges before its fsync. Their sources are `module/mariadb/in_step.c` and `module/mysql/relay_sync.c`. This program
+//! carries them built.
 
 use std::fs;
 use std::io;
@@ -19,7 +19,7 @@ use crate::server::MysqlHost;
 const OF_MARIADB: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/in_step.so"));
 const OF_MYSQL: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/mysql/relay_sync.so"));
 
-/// What MariaDB's module uses of a server, by its names. With the first one MariaDB began to count commits whose wait was ended.
+/// The server symbols that MariaDB's module needs. With the first one MariaDB began to count commits whose wait was ended.
 const NEEDED: [&[u8]; 9] = [
     b"_ZN21Repl_semi_sync_master20report_binlog_updateEP3THDS1_PKcy\0",
     b"rpl_semi_sync_master_enabled\0",
@@ -32,7 +32,7 @@ const NEEDED: [&[u8]; 9] = [
     b"thd_user_name\0",
 ];
 
-/// What MySQL's module uses of a server.
+/// The server symbols that MySQL's module needs.
 const NEEDED_OF_MYSQL: [&[u8]; 3] = [
     b"_Z19thd_get_current_thdv\0",
     b"_Z24thd_get_security_contextP3THDPP16Security_context\0",
@@ -42,7 +42,7 @@ const NEEDED_OF_MYSQL: [&[u8]; 3] = [
 /// One trial at a time: servers that start together want the same file.
 static TRYING: Mutex<()> = Mutex::new(());
 
-/// The module for the host's version; none where that version has no use for it, which is said once.
+/// The module for the host's version; none where that version has no use for it, which is logged once.
 pub(crate) fn provide(host: &MysqlHost) -> Option<PathBuf> {
     let MysqlInstall {
         flavour, version, ..

@@ -19,7 +19,7 @@ const TOOL_PLACES: [&str; 2] = ["/usr/bin", "/usr/local/bin"];
 /// Where an installation that was unpacked somewhere has its tools, and its messages: the makers' archives and Debian's packages.
 const TOOL_FOLDERS: [&str; 2] = ["scripts", "bin"];
 const MESSAGE_FOLDERS: [&str; 2] = ["share", "share/mysql"];
-/// Older ones name by other words what is asked of them here.
+/// The oldest supported MySQL. Older versions use other names for the statements and variables used here.
 const MYSQL_MIN: MysqlVersion = MysqlVersion(8, 0, 26);
 
 /// As in `10.11.19`.
@@ -35,17 +35,17 @@ impl fmt::Display for MysqlVersion {
 /// A complete installation of MySQL or MariaDB.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MysqlInstall {
-    /// Which of the two it is.
+    /// MySQL or MariaDB.
     pub flavour: Flavour,
     /// Its version.
     pub version: MysqlVersion,
     /// The server's program.
     pub server: PathBuf,
-    /// What makes an empty data folder: MariaDB's script, or the server itself.
+    /// The program that initializes an empty data folder: MariaDB's script, or the server itself.
     pub installer: PathBuf,
     /// The folder that everything else of the installation is in, where that is not the one that it was built for.
     base: Option<PathBuf>,
-    /// Where all of that lies.
+    /// The installation's location: the host or an engine root.
     pub(crate) place: Place,
 }
 
@@ -107,7 +107,7 @@ impl MysqlInstall {
         self.place.root()
     }
 
-    /// Where what servers get beside it is kept, below the node's folder of such things.
+    /// This installation's folder of extra modules, below the node's module folder.
     #[must_use]
     pub fn modules(&self, of_node: &Path) -> PathBuf {
         self.place.modules(of_node)
@@ -134,7 +134,7 @@ impl MysqlInstall {
             .unwrap_or_else(|| PathBuf::from(name))
     }
 
-    /// The installation with the version that its server has at this moment: an upgrade replaces the program in place.
+    /// The installation with its server's current version: an upgrade replaces the program in place.
     ///
     /// # Errors
     /// [`EngineError::ServerMissing`] when the program is gone.
@@ -171,7 +171,7 @@ fn check_age(flavour: Flavour, version: MysqlVersion) -> Result<(), String> {
     Ok(())
 }
 
-/// Every complete installation of one of the two in `configured` folders, Debian's and on PATH, newest version first; one a version,
+/// Every complete installation of one flavour in `configured` folders, Debian's and on PATH, newest version first; one a version,
 /// earlier places first.
 ///
 /// # Errors

@@ -1,7 +1,7 @@
 //! One MySQL or MariaDB member: its folder, its configuration, its server, and the questions asked of it.
 //!
-//! The administrator ([`ADMIN_USER`]) comes in over the Unix socket alone, with a password that each start makes anew and
-//! that nobody but the running node knows. Followers come with a client certificate ([`REPLICATION_USER`]).
+//! The administrator ([`ADMIN_USER`]) logs in over the Unix socket alone, with a password that each start makes anew and that
+//! nobody but the running node knows. Followers come with a client certificate ([`REPLICATION_USER`]).
 //!
 //! `quorate-engines` supervises the process. This crate must not know who should lead, or what the catalog says.
 

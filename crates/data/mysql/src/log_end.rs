@@ -50,7 +50,7 @@ fn last_in(file: &Path, primary: &str) -> io::Result<u64> {
     Ok(last)
 }
 
-/// Whether a copy's binary log ends before a place that it once had.
+/// Whether a copy's binary log ends before a position that it once had.
 ///
 /// # Errors
 /// [`EngineError::Io`].

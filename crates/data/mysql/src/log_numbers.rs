@@ -1,7 +1,8 @@
 //! The numbers of a standby's binary log files.
 //!
-//! Its log has the primary's transactions at other positions. Under the same file names, a client that keeps a file and a position
-//! would go on at another place after a failover, and might not notice. Under other names the server refuses that client.
+//! Its log has the primary's transactions at other positions. Under the same file names, a client that keeps a file and a
+//! position would go on at a wrong position after a failover, and might not notice. Under other names the server refuses that
+//! client.
 
 use std::fs::File;
 
@@ -14,7 +15,7 @@ use crate::paths::MysqlPaths;
 /// How many files a server can begin before their names are those of another copy.
 const APART: u64 = 10_000;
 const ZONES: u64 = 3;
-/// The engines end a little above it.
+/// The highest binlog file number used. The engines' limit is slightly above it.
 const NUMBER_MAX: u64 = 2_000_000_000;
 
 /// Has the next server in this zone and epoch number its own files far from those that it got from its source.

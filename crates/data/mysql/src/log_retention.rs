@@ -51,7 +51,7 @@ impl Started {
     }
 }
 
-/// Has the server keep the logs that are needed. `archived_until` is the moment before which all that was logged is in an archive;
+/// Has the server keep the logs that are needed. `archived_until` is the time before which all that was logged is in an archive;
 /// none where no archive waits for the log.
 ///
 /// # Errors
@@ -167,7 +167,7 @@ fn decide_purged(files: &[LogFile], bytes_max: u64, needed_age: Duration) -> usi
     purged
 }
 
-/// The age at which logs go, in whole hours so that it seldom changes.
+/// The age at which binlogs expire, in whole hours so that it seldom changes.
 fn decide_age_s(users_hours: u64, oldest_needed: Option<UnixMillis>, now: UnixMillis) -> u64 {
     let needed_s = oldest_needed.map_or(0, |oldest| now.millis_since(oldest) / 1_000 + MARGIN_S);
     let hours = needed_s.div_ceil(HOUR_S).max(users_hours);

@@ -95,7 +95,7 @@ impl<R: Read> Splitter<'_, R> {
                     self.begin(&path)?;
                     self.open.remove(&path);
                 }
-                // Each payload names its own place.
+                // Each payload names its own offset.
                 SEEK => _ = self.bytes::<8>()?,
                 RENAME | REMOVE if is_tablespace(&path) => {
                     return Err(unreadable("a tablespace was taken back"));

@@ -1,7 +1,7 @@
 //! Keeps the service's own accounts, whatever users do to the tables that hold them.
 //!
-//! The master user may write to the database `mysql`, and a dump of all databases replaces its tables with those of another server.
-//! The administrator's open sessions keep their rights, so the accounts are put back from there.
+//! The master user may write to the database `mysql`, and a dump of all databases replaces its tables with those of another
+//! server. The administrator's open sessions keep their privileges, so the accounts are put back from there.
 
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -37,7 +37,7 @@ impl AdminAccount {
         AdminAccount { flavour, hash }
     }
 
-    /// The statements that make it. They name the hash: users may have installed a policy that judges passwords in clear text.
+    /// The statements that make it. They name the hash: users may have installed a policy that validates passwords in clear text.
     pub(crate) fn statements(&self) -> Vec<String> {
         let name = format!("{ADMIN_USER}@localhost");
         let hash = &self.hash;
@@ -59,7 +59,7 @@ impl AdminAccount {
         statements
     }
 
-    /// Gives a row as long as the account is as it was made.
+    /// A query that returns a row while the account is unchanged.
     fn question(&self) -> String {
         let is_whole = match self.flavour {
             // The lower 30 bits are the privileges that every version has.
@@ -101,11 +101,11 @@ impl AccountWatch {
     }
 
     async fn is_lost(&self) -> Result<bool, EngineError> {
-        // A question that runs into the limit of the connection would end it, and no other one could be made.
+        // A query that hit the client's timeout would close this connection, and no new one could log in.
         self.session.ask(DOING, WAIT).await?;
         let is_there = match self.session.ask(DOING, &self.account.question()).await {
             Err(error) if error.mysql_code() == Some(NO_SUCH_TABLE) => false,
-            // Somebody is at work on the table.
+            // Another session holds a lock on the table.
             Err(error) if error.mysql_code() == Some(LOCK_WAIT_TIMEOUT) => return Ok(false),
             rows => !rows?.is_empty(),
         };

@@ -26,7 +26,7 @@ const LEFT_TO_A_START: [&str; 4] = [
     "tls_version",
 ];
 
-/// The fate of the parameters that a server was given.
+/// The results of applying parameters to a server.
 #[derive(Debug, Default)]
 pub(crate) struct Outcome {
     /// The parameters that it was started with.
@@ -214,7 +214,7 @@ impl RunningMysql {
         Ok(())
     }
 
-    /// How far the server has taken its parameters.
+    /// Reports which parameters are pending a restart, refused, or without effect.
     pub async fn settings_taken(&self) -> SettingsTaken {
         let held = self.config.lock().await;
         let outcome = self.outcome.lock().await;

@@ -1,7 +1,7 @@
-//! What servers keep of a password: MariaDB `mysql_native_password`'s twofold SHA-1, MySQL `caching_sha2_password`'s digest.
+//! Password hashes: MariaDB `mysql_native_password`'s twofold SHA-1, MySQL `caching_sha2_password`'s digest.
 //!
-//! Every client of MySQL 5.7, 8 and MariaDB can log in with the first. It has no salt: who reads it can try passwords, and can
-//! log in with no more than it. Neither is ever shown.
+//! Every client of MySQL 5.7, 8 and MariaDB can log in with the first. It has no salt: anyone who reads it can try passwords, and
+//! can log in with no more than it. Neither is ever shown.
 
 use quorate_engines::EngineError;
 use rand::RngCore;
@@ -11,9 +11,9 @@ use sha2::{Digest, Sha256};
 use crate::flavour::Flavour;
 use crate::install::MysqlVersion;
 
-/// What older clients log in with. MySQL 9 lacks it.
+/// The authentication plugin of older clients. MySQL 9 lacks it.
 pub(crate) const NATIVE: &str = "mysql_native_password";
-/// From here on RDS has accounts of the newer kind.
+/// From this version on, RDS creates accounts with SHA-2 authentication.
 const SHA2_SINCE: MysqlVersion = MysqlVersion(8, 4, 0);
 /// How MySQL marks such a digest, and that it took 5,000 rounds.
 const SHA2_MARK: &str = "$A$005$";
@@ -22,11 +22,11 @@ const SALT_CHARS: usize = 20;
 const DIGEST_CHARS: usize = 43;
 const DIGITS: &[u8; 64] = b"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
-/// What servers keep of one password.
+/// The stored hashes of one password.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PasswordHash {
     native: String,
-    /// None where only MariaDB is to know it.
+    /// MySQL's SHA-2 hash; none if the password is only for MariaDB.
     sha2: Option<String>,
 }
 
@@ -52,7 +52,7 @@ impl PasswordHash {
         })
     }
 
-    /// What follows `IDENTIFIED` in a statement for this server. MySQL 8.0 has accounts that all clients know, as at AWS.
+    /// The clause after `IDENTIFIED` in a statement for this server. MySQL 8.0 has accounts that all clients know, as at AWS.
     pub(crate) fn identified(&self, flavour: Flavour, version: MysqlVersion) -> String {
         match (flavour, &self.sha2) {
             (Flavour::Mariadb, _) => format!("BY PASSWORD '{}'", self.native),

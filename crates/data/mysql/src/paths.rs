@@ -23,11 +23,11 @@ use quorate_engines::{
 use crate::flavour::Flavour;
 
 const SOCKET_NAME: &str = "mariadb.sock";
-/// What a MariaDB that follows notes of its source, in its data folder. MySQL has tables for that.
+/// The replication metadata files in a MariaDB follower's data folder. MySQL uses tables instead.
 const SOURCE_NOTES: [&str; 3] = ["master.info", "multi-master.info", "relay-log.info"];
 /// How the names of its relay logs, and of their list, begin: `relay_log` in the configuration.
 const RECEIVED: &str = "relay.";
-/// How the names of logs begin in the data folder: the binary log, InnoDB's, Aria's, and what was received.
+/// Name prefixes of the logs in the data folder: the binlog, InnoDB's, Aria's, and the relay log.
 const LOGS: [&str; 5] = [
     "binlog.",
     "ib_logfile",
@@ -36,7 +36,7 @@ const LOGS: [&str; 5] = [
     RECEIVED,
 ];
 
-/// Whether any file in the databases of a data folder is one that is looked for. Blocks.
+/// Whether any file in the databases of a data folder matches a predicate. Blocks.
 pub(crate) fn any_table_file(
     data: &Path,
     is_found: fn(&Path) -> io::Result<bool>,
@@ -128,7 +128,7 @@ impl MysqlPaths {
         self.root().join("my.cnf")
     }
 
-    /// What the server runs at its start.
+    /// The SQL file that the server runs at startup.
     pub(crate) fn init_file(&self) -> PathBuf {
         self.root().join("init.sql")
     }
@@ -162,13 +162,13 @@ impl MysqlPaths {
         self.folder.socket().join(SOCKET_NAME)
     }
 
-    /// What the server shows to its clients.
+    /// The server's TLS certificate files.
     #[must_use]
     pub fn server_tls(&self) -> TlsFiles {
         self.home.sql_server_tls()
     }
 
-    /// What this member shows to the server that it follows.
+    /// This member's TLS client certificate files, for replication.
     #[must_use]
     pub fn client_tls(&self) -> TlsFiles {
         self.home.tls("client")
@@ -202,8 +202,8 @@ impl MysqlPaths {
         self.data().join("ibdata1").is_file() && self.data().join("mysql").is_dir()
     }
 
-    /// Makes ready for a start: no process of an earlier run, no socket, no temporary file. What was received from a source
-    /// goes, too, unless the server has answered for it.
+    /// Makes ready for a start: no process of an earlier run, no socket, no temporary file. Also removes the relay log, unless
+    /// the server has acknowledged its events.
     pub(crate) async fn clear(
         &self,
         account: &EngineAccount,
@@ -221,7 +221,7 @@ impl MysqlPaths {
         self.empty_tmp(account)
     }
 
-    /// Whether the server's notes of whom it followed are whole.
+    /// Whether the server's replication metadata files are intact.
     fn knows_source(&self) -> bool {
         let read = |name| fs::read_to_string(self.data().join(name)).unwrap_or_default();
         let received = read("relay-log.info");
@@ -230,9 +230,8 @@ impl MysqlPaths {
             && lines.is_some_and(|lines: usize| received.lines().count() >= lines)
     }
 
-    /// Removes what the server noted of whom it followed, and what it had received and not applied. It is told anew whom to
-    /// follow, and asks for what its tables lack. A view of a server that followed somebody may have half of such a note, and
-    /// no order gets a server past that.
+    /// Removes the replication metadata and the relay log. The server is then reconfigured, and fetches the transactions that it
+    /// lacks. A view of a follower's volume may hold half-written metadata, which no SQL command can clear.
     fn forget_source(&self) -> io::Result<()> {
         for entry in fs::read_dir(self.data())? {
             let entry = entry?;

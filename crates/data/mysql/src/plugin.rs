@@ -1,9 +1,10 @@
-//! The plugins that servers get: by one they answer what drivers of Aurora's ask them, by the other users come in with tokens.
-//! Their sources are `quorate_aurora.c` and `quorate_iam.c` in `module/mariadb` and `module/mysql`. Both also get
-//! `quorate_limits.c`, which keeps `SUPER` and `FILE` from users.
+//! The plugins that servers get: one answers the queries of Aurora's drivers, and the other handles token logins. Their sources
+//! are `quorate_aurora.c` and `quorate_iam.c` in `module/mariadb` and `module/mysql`. Both also get `quorate_limits.c`, which
+//! keeps `SUPER` and `FILE` from users.
 //!
 //! This program carries them built. A server takes plugins from one folder alone: that one has links to all those of the
-//! installation beside ours. Each version of the server's program has to show once that it fits each of them: a plugin that does not fit could end every server at a client's question.
+//! installation beside ours. Each version of the server's program has to show once that it fits each of them: a plugin that does
+//! not fit could end every server at a client's query.
 
 use std::fs;
 use std::io;
@@ -20,33 +21,33 @@ use crate::paths::MysqlPaths;
 use crate::server::MysqlHost;
 use crate::tools::{option, run};
 
-/// One of them.
+/// One of our server plugins.
 struct Plugin {
     /// Its file's name is how servers know it.
     name: &'static str,
     /// Empty where this program was built without a C compiler.
     built: &'static [u8],
     trial: Trial,
-    /// What there is not where it cannot be had.
+    /// The feature that is lost if the plugin is unavailable.
     loss: &'static str,
 }
 
-/// How it is seen that a plugin fits a version.
+/// How a plugin's compatibility with a server version is tested.
 enum Trial {
-    /// The server answers a question over a folder without data.
+    /// The server runs a test query on an empty data folder.
     Answer {
-        /// Fails where the plugin was not loaded, and ends the program where that does not fit.
+        /// The test query. It fails if the plugin was not loaded, and crashes the server if it is incompatible.
         question: &'static str,
-        /// What the server is given for it.
+        /// The server option for the test.
         option: &'static str,
     },
-    /// The server checks by itself how a plugin is laid out, and has all that this one uses, by these names.
+    /// The server checks the plugin's interface itself, and must export these symbols.
     Names {
         all: &'static [&'static [u8]],
-        /// Where there are any, one of these is enough.
+        /// Alternative symbols. If any are listed, the server needs one of them.
         one_of: &'static [&'static [u8]],
     },
-    /// It ends a program that it does not fit as soon as it is loaded.
+    /// The plugin is preloaded, and terminates an incompatible server at once.
     Preload,
 }
 
@@ -129,22 +130,22 @@ static LIMITS_OF_MYSQL: Plugin = Plugin {
     ..LIMITS
 };
 
-/// What of ours a server finds, and where.
+/// Our plugins that are available to a server, and their folder.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Plugins {
     flavour: Flavour,
-    /// With the installation's plugins, too.
+    /// The plugin folder, which also has the installation's plugins.
     pub(crate) folder: PathBuf,
     /// Whether drivers of Aurora's are answered.
     pub(crate) aurora: bool,
-    /// Whether users can come in with tokens.
+    /// Whether users can log in with tokens.
     pub(crate) tokens: bool,
     /// Whether it keeps `SUPER` and `FILE` from users.
     pub(crate) limits: bool,
 }
 
 impl Plugins {
-    /// The files that a server loads, as it is told them.
+    /// The list of plugin files, as the server's configuration takes it.
     pub(crate) fn files(&self) -> String {
         let files = self.all().map(|plugin| plugin.name);
         files.collect::<Vec<_>>().join(";")
@@ -181,7 +182,7 @@ impl Plugins {
     }
 }
 
-/// Why users of a server cannot come in with tokens; none where they can. Runs the server's loader, but starts no server.
+/// Why users of a server cannot log in with tokens; none where they can. Runs the server's loader, but starts no server.
 #[must_use]
 pub fn lacks_tokens(host: &MysqlHost) -> Option<String> {
     let plugin = match host.install.flavour {
@@ -244,8 +245,8 @@ impl Plugin {
     }
 }
 
-/// What the server's loader misses for a plugin, as `ldd` would say it: the server's C library may be older than ours. A server
-/// that is given such a plugin starts without it.
+/// A plugin's unmet dynamic dependency, as `ldd` would report it: the server's C library may be older than ours. A server that is
+/// given such a plugin starts without it.
 fn unmet_need(host: &MysqlHost, plugin: &Path) -> io::Result<Option<String>> {
     let install = &host.install;
     let plugin = plugin.to_string_lossy();
@@ -272,8 +273,8 @@ fn unmet_need(host: &MysqlHost, plugin: &Path) -> io::Result<Option<String>> {
 /// One trial at a time: servers that start together want the same folder.
 static TRYING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
-/// The plugins for the host's version, of which only members of clusters get all; none where none can be had. What cannot is
-/// said once.
+/// The plugins available for the host's version, if any. Only cluster members get all of them. Each unavailable plugin is logged
+/// once.
 pub(crate) async fn provide(
     host: &MysqlHost,
     paths: &MysqlPaths,
@@ -309,7 +310,7 @@ pub(crate) async fn provide(
     Some(found)
 }
 
-/// Whether a plugin can be had. Its folder is there then.
+/// Whether a plugin is available. If so, its folder exists afterwards.
 async fn provide_one(host: &MysqlHost, paths: &MysqlPaths, alone: Plugins) -> bool {
     let alone = alone.place(host);
     if alone.folder.is_dir() {
@@ -390,7 +391,7 @@ fn fill(host: &MysqlHost, folder: &Path, plugins: &Plugins) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether the server's program has these names.
+/// Whether the server's program has these symbols.
 pub(crate) fn has_names(host: &MysqlHost, names: &[&[u8]]) -> Result<(), String> {
     let program = read_server(host)?;
     names.iter().try_for_each(|name| has_name(&program, name))
@@ -426,7 +427,7 @@ async fn preloads(host: &MysqlHost, paths: &MysqlPaths, plugin: &Path) -> Result
     run(host, paths, "mysqld-plugin-trial", command).await
 }
 
-/// Has the server's program answer a question over a folder without data.
+/// Runs a test query in the server's program, on an empty data folder.
 async fn answers(
     host: &MysqlHost,
     paths: &MysqlPaths,

@@ -1,6 +1,6 @@
 //! The procedures that RDS has in the schema `mysql`, by which its users do what takes an administrator.
 //!
-//! What they configure is kept in a table, and the node has the server do it: so it outlives restarts and failovers.
+//! Their settings are stored in a table and applied by the node, so they survive restarts and failovers.
 
 use quorate_engines::EngineError;
 
@@ -10,7 +10,7 @@ use crate::follow::{set_delay, text};
 use crate::running::RunningMysql;
 use crate::{ADMIN_USER, external};
 
-/// What can be configured, with AWS's names and descriptions, and the most that it takes.
+/// The configurable settings: AWS's name, description and maximum value.
 const CONFIGURATION: [(&str, &str, u32); 2] = [
     (
         RETENTION,
@@ -29,7 +29,7 @@ const TABLE: &str = "mysql.rds_configuration";
 
 /// The procedures with their parameters and bodies.
 ///
-/// None leaves a session of a writer's unlogged, be it interrupted where it may: what that wrote later would be on one server.
+/// Even if interrupted, none leaves the binlog disabled in a writer's session, whose later writes would not replicate.
 /// `module/procedure_needs.h` lists the statements that need an administrator.
 const PROCEDURES: [(&str, &str); 9] = [
     ("rds_kill(IN thread BIGINT)", "KILL CONNECTION thread"),
@@ -86,7 +86,7 @@ const PROCEDURES: [(&str, &str); 9] = [
     ),
 ];
 
-/// Makes what is missing. A server that takes writes has to be asked.
+/// Creates the missing procedures. The server must be writable.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -143,7 +143,7 @@ pub(crate) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineE
     Ok(())
 }
 
-/// Has the server do what its users configured by procedure. Asks for nothing that is so already.
+/// Applies the settings that users made through the procedures. Skips those already in effect.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -151,7 +151,7 @@ pub async fn keep_configuration(server: &RunningMysql) -> Result<(), EngineError
     set_delay(server, configured(server, DELAY).await?).await
 }
 
-/// What users have set by `rds_set_configuration`; 0 where they have set nothing.
+/// The value that users have set by `rds_set_configuration`; 0 where they have set nothing.
 pub(crate) async fn configured(server: &RunningMysql, name: &str) -> Result<u64, EngineError> {
     let asked = format!("SELECT CAST(value AS CHAR) AS value FROM {TABLE} WHERE name = '{name}'");
     let rows = match server.ask("read the users' configuration", &asked).await {

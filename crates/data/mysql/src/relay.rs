@@ -17,12 +17,12 @@ use crate::binlog::{
 use crate::event_orders::EventOrders;
 use crate::gtid_set::GtidSet;
 
-/// What was archived of one copy's log. A promotion goes on in another copy's, which is the next leg.
+/// One member's archived binlog. A promotion goes on in another copy's, which is the next leg.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct BinlogLeg {
     /// Its files, in order.
     pub files: Vec<BinlogFile>,
-    /// Whether it was archived after the moment of the restore. The log between the leg before and this one is then not at hand.
+    /// Whether it was archived after the restore's target time. The log between the leg before and this one is then not at hand.
     pub is_later: bool,
     /// When its end was archived, where that is known.
     pub archived_at: Option<UnixMillis>,
@@ -33,28 +33,29 @@ pub struct BinlogLeg {
 pub struct BinlogFile {
     /// Where it lies.
     pub path: PathBuf,
-    /// So much of it was archived before the moment of the restore. That counts whatever times it has: sessions may set their own.
+    /// Bytes archived before the restore's target time. They are replayed whatever their timestamps, because sessions may set
+    /// their own.
     pub early_bytes: u64,
 }
 
 /// Where a replay ends.
 #[derive(Debug, Clone)]
 pub(crate) enum Until {
-    /// At a moment; without one, at the log's end.
+    /// At a point in time; without one, at the log's end.
     Moment(Option<UnixMillis>),
     /// Before the first transaction that is not in the set.
     Seen(GtidSet),
 }
 
-/// The relay logs that bring a copy to a moment.
+/// The relay logs that bring a copy to a point in time.
 #[derive(Debug)]
 pub(crate) struct Relay {
     folder: PathBuf,
-    /// What the files' names begin with.
+    /// The prefix of the files' names.
     stem: &'static str,
-    /// The times of transactions that came after the moment, in the present leg.
+    /// The times of transactions that came after the target time, in the present leg.
     late_us: Range<u64>,
-    /// The transactions that may be written, where not the time decides.
+    /// The transactions to include, if the target is a GTID set and not a time.
     seen: Option<GtidSet>,
     /// The names of the files, in order.
     pub(crate) files: Vec<String>,
@@ -65,7 +66,7 @@ pub(crate) struct Relay {
     pub(crate) events: EventOrders,
 }
 
-/// Why a file was left.
+/// Why reading a binlog file stopped.
 #[derive(Debug, PartialEq, Eq)]
 enum Left {
     ForNextFile,
@@ -194,8 +195,8 @@ impl Relay {
     }
 }
 
-/// MariaDB's whole seconds make a moment within a second include all of that second, and one at its start none of it. A time long
-/// after the log was archived is one that a session has set, and says nothing.
+/// MariaDB's whole seconds make a target time within a second include all of that second, and one at its start none of it. A time
+/// long after the log was archived is one that a session has set, and says nothing.
 fn late_us(to: Option<UnixMillis>, archived_at: Option<UnixMillis>) -> Range<u64> {
     const ARCHIVING_MAX_MS: u64 = 60_000;
     let us = |ms: Option<u64>| ms.map_or(u64::MAX, |ms| ms.saturating_mul(1_000));

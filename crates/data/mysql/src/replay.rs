@@ -1,4 +1,4 @@
-//! Bringing a copy to a moment by the binary log that was archived after it.
+//! PITR: replays the archived binlog onto a base backup.
 //!
 //! The server's own applier does it, from relay logs, as on a follower. A client that is fed the log as text cannot: it splits
 //! transactions, stops at statements that failed halfway on the source, and has a limit of size.
@@ -25,12 +25,13 @@ pub(crate) const START_MAX: Duration = Duration::from_secs(3_600);
 pub(crate) const STOP_MAX: Duration = Duration::from_secs(600);
 const POLL_EVERY: Duration = Duration::from_millis(50);
 const DOING: &str = "replay the binary log";
-/// What the servers call the relay logs of the channel `restore`. A channel of its own meets no note that came with the copy.
+/// The file name prefix of the relay logs of the channel `restore`. A separate channel avoids any replication metadata in the
+/// backup.
 const RELAY_STEM: &str = "relay-restore";
 /// Each file of MySQL's log starts the clock of its parallel applier anew. An earlier one stops there with error 1755.
 const PARALLEL_SINCE: MysqlVersion = MysqlVersion(8, 4, 0);
 
-/// The statements and columns of that channel.
+/// The statements and status columns of the restore's replication channel.
 struct Channel {
     /// Followed by the first file and its position.
     change: &'static str,
@@ -66,8 +67,8 @@ const OF_MYSQL: Channel = Channel {
 };
 
 impl MysqlServer {
-    /// Brings a copy to the state of a moment by what was archived of the logs that follow it; without a moment it gets all. The
-    /// files of `legs` are used up. No server runs on the copy before or afterwards, and it is durable when this returns.
+    /// Replays archived binlogs onto a copy, up to a point in time or else to their end. The files of `legs` are used up. No
+    /// server runs on the copy before or afterwards, and it is durable when this returns.
     ///
     /// # Errors
     /// As [`MysqlServer::launch`] and `RunningMysql::wait_ready`; [`EngineError::Io`] when the log has a gap or is damaged;
@@ -83,7 +84,7 @@ impl MysqlServer {
             .await
     }
 
-    /// As [`MysqlServer::replay`], to the moment of checksums.
+    /// As [`MysqlServer::replay`], up to the snapshot at which checksums were taken.
     ///
     /// # Errors
     /// As [`MysqlServer::replay`].
@@ -110,7 +111,7 @@ impl MysqlServer {
             // A copy whose replay is cut short is thrown away.
             doublewrite: false,
             in_order: false,
-            // What it applies goes into its own log, which says where later transactions are numbered from.
+            // Applied transactions go into its own binlog, which determines where later transactions are numbered from.
             replicates: true,
             pair: Pair::Apart,
         };

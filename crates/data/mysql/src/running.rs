@@ -1,4 +1,4 @@
-//! A running server: watched, asked, told to change.
+//! Monitors, queries and reconfigures a running server.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,7 +28,7 @@ use crate::standby::{NO_SUCH_THREAD, waits};
 use crate::unrepeatable::DIFFERS;
 use crate::{ADMIN_USER, memory_tables};
 
-/// The pause between two looks at a server grows from the first to the second.
+/// Bounds of the backoff between readiness polls.
 const POLL_PAUSE_MIN: Duration = Duration::from_millis(5);
 const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
 
@@ -49,18 +49,18 @@ pub struct RunningMysql {
     /// Whether it started as a follower with MEMORY tables.
     lacks_memory_rows: bool,
     admin: AdminConnection,
-    /// Whether it has what the server that it should follow lacks.
+    /// Whether the server has errant transactions, which its intended source lacks.
     stray: AtomicBool,
-    /// For questions about the binary log: they wait while commits wait for a standby, and nothing else may wait with them.
+    /// A separate connection for binlog queries: they wait while commits wait for a standby, and nothing else may wait with them.
     log_admin: AdminConnection,
     account_watch: AccountWatch,
-    /// For statements that a follower applies with another result than its source.
+    /// How far the binlog has been scanned for non-deterministic statements.
     scanned_through: Mutex<Option<ScannedThrough>>,
     /// The last attempt to follow a server outside.
     applying: Mutex<Option<Applying>>,
 }
 
-/// The condition for the connections of users.
+/// The SQL condition that selects users' connections.
 pub(crate) fn of_clients() -> String {
     format!(
         "user NOT IN ('{ADMIN_USER}', 'system user', 'event_scheduler') AND command NOT LIKE 'Binlog Dump%'"
@@ -110,7 +110,7 @@ impl RunningMysql {
         self.admin.another()
     }
 
-    /// Writes an option file with which a tool comes in as the administrator.
+    /// Writes an option file with which a tool logs in as the administrator.
     pub(crate) fn write_account(&self, file: &Path) -> Result<(), EngineError> {
         self.account.write_private(file, &self.admin.option_file())
     }
@@ -143,7 +143,7 @@ impl RunningMysql {
         self.stray.load(Ordering::Relaxed)
     }
 
-    /// Which of the two it is.
+    /// Whether the server is MySQL or MariaDB.
     pub(crate) fn flavour(&self) -> Flavour {
         self.install.flavour
     }
@@ -152,7 +152,7 @@ impl RunningMysql {
         self.install.version
     }
 
-    /// Stops the server in order and waits for its end.
+    /// Stops the server gracefully and waits for its end.
     ///
     /// # Errors
     /// As [`EngineProcess::stop`].

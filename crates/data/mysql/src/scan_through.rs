@@ -10,7 +10,7 @@ use crate::binlog::{LogReader, log_files};
 use crate::flavour::Flavour;
 use crate::running::RunningMysql;
 
-/// How far a server's own log was looked through.
+/// The position up to which a server's own binlog has been scanned.
 #[derive(Debug, Clone)]
 pub(crate) struct ScannedThrough {
     file: String,
@@ -26,7 +26,7 @@ impl ScannedThrough {
         })
     }
 
-    /// Goes on to the end of the log, and shows the statements on the way. Blocks.
+    /// Scans to the end of the binlog, and visits each statement. Blocks.
     fn go_on(&mut self, data: &Path, mut note: impl FnMut(&[u8])) -> io::Result<()> {
         let files = log_files(data)?;
         let from = files.iter().position(|file| *file == self.file);

@@ -29,13 +29,12 @@ pub struct MysqlHost {
     pub account: EngineAccount,
     /// The guard process that the node starts the programs through.
     pub guard: GuardProgram,
-    /// Where what servers get beside their installations is.
+    /// The folder of the extra modules that servers load.
     pub modules: PathBuf,
 }
 
 impl MysqlHost {
-    /// The programs' view of the file system: of the host the member's folder, its socket's, and what servers get beside
-    /// their installations.
+    /// The programs' view of the file system: it includes the member's folder, its socket folder, and the extra modules.
     pub(crate) fn view(&self, paths: &MysqlPaths) -> MountView {
         let folder = paths.home();
         let socket = paths.folder().socket();
@@ -84,9 +83,9 @@ impl MysqlServer {
         &self.host
     }
 
-    /// Starts the server and returns while it may still recover. The configuration is written; processes and files of an
-    /// earlier run are cleared away. The administrator comes in with `admin_password` until the server ends: letters and
-    /// digits that nobody can guess.
+    /// Starts the server and returns while it may still recover. The configuration is written; processes and files of an earlier
+    /// run are cleared away. The administrator logs in with `admin_password` until the server ends: letters and digits that
+    /// nobody can guess.
     ///
     /// # Errors
     /// [`EngineError::DataUnusable`], [`EngineError::AlreadyServed`], [`EngineError::Parameter`],

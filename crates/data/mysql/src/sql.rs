@@ -82,7 +82,7 @@ impl SqlServer for RunningMysql {
     }
 
     async fn keep_password_users(&self) -> Result<(), EngineError> {
-        // A user is made for one or the other.
+        // Nothing to do: each account uses either a password or tokens.
         Ok(())
     }
 
@@ -91,7 +91,7 @@ impl SqlServer for RunningMysql {
     }
 
     async fn cancel(&self, _packet: &[u8]) -> Result<bool, EngineError> {
-        // Its protocol has no such requests.
+        // The MySQL protocol has no cancel requests.
         Ok(false)
     }
 
@@ -142,7 +142,7 @@ impl SqlServer for RunningMysql {
     }
 
     async fn send_rest(&self, _within: Duration) -> Result<(), EngineError> {
-        // A stop in order could answer commits that no standby has.
+        // A graceful shutdown could acknowledge commits that no standby has.
         Ok(())
     }
 
@@ -204,7 +204,7 @@ impl SqlServer for RunningMysql {
 
 /// A server of the later version, with the server whose data it is for.
 pub struct MysqlUpgradeTool {
-    /// The later one.
+    /// The upgrade tool of the target version.
     pub tool: MysqlUpgrade,
     /// The server that runs on the data.
     pub server: Arc<RunningMysql>,

@@ -1,12 +1,12 @@
 //! A writer whose commits wait until a standby has them: the servers' own semi-synchronous replication, without its time limit.
 //!
 //! Invariants
-//! - Only one life of a standby may answer. Each comes with an account of its own, and those of others are gone.
+//! - Only one incarnation of a standby may acknowledge. Each comes with an account of its own, and those of others are gone.
 //! - Once the barrier has passed, the standby has received every earlier commit, and each later one before its client hears
 //!   of it.
 //!
-//! As long as a writer *listens*, a commit waits for a moment at most, and none does while the follower is behind: A server asks
-//! for an answer only where the follower gets what was written last. So an answer says that it has caught up.
+//! While a writer only *listens*, commits wait briefly at most, and not at all while the follower is behind. The server requests
+//! an acknowledgement only for its latest write, so an acknowledgement means that the follower has caught up.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use crate::admin::literal;
 use crate::flavour::Flavour;
 use crate::running::RunningMysql;
 
-/// What all accounts of standbys begin with.
+/// The name prefix of all standby accounts.
 pub(crate) const USER_PREFIX: &str = "rdsstandby_";
 /// How long a commit waits in all: ten years, in milliseconds.
 pub(crate) const FOREVER_MS: &str = "315360000000";
@@ -28,8 +28,8 @@ pub(crate) const MYSQL_FOREVER_MS: &str = "4294967295";
 const LISTEN_MS: &str = "100";
 const ONCE_MAX: Duration = Duration::from_millis(200);
 const POLL_EVERY: Duration = Duration::from_millis(10);
-/// What the writer asks a standby by, as at AWS. A row, as a commit that is undone takes all that was logged after it along, and
-/// nothing but rows can be undone.
+/// The heartbeat table with which the writer probes a standby, as at AWS. Probes are row changes: undoing a commit also undoes
+/// all later ones, and only row changes can be undone.
 const HEARTBEATS: &str = "CREATE TABLE IF NOT EXISTS mysql.rds_heartbeat2 (id INT NOT NULL PRIMARY KEY, value BIGINT) \
     ENGINE = InnoDB";
 const PROBE: &str =
@@ -38,26 +38,26 @@ const PROBE: &str =
 pub(crate) const NO_SUCH_THREAD: u16 = 1094;
 pub(crate) const NO_SUCH_TABLE: u16 = 1146;
 
-/// The account by which one life of a standby follows.
+/// The replication account of one incarnation of a standby.
 #[must_use]
 pub fn standby_user(life: &str) -> String {
     format!("{USER_PREFIX}{:016x}", fnv1a(life.as_bytes()))
 }
 
-/// What a writer sees of its standby.
+/// A writer's semi-synchronous replication status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct StandbyState {
     /// Whether it is connected.
     pub connected: bool,
-    /// How many answers have come.
+    /// The number of acknowledgements received.
     pub answers: u64,
-    /// Whether commits wait at this moment.
+    /// Whether commits currently wait for the standby.
     pub awaited: bool,
-    /// How many commits have not been waited for to the end.
+    /// The number of commits that completed without an acknowledgement.
     pub alone: u64,
 }
 
-/// Lets one life of a standby follow, and nobody else's: what others have open ends. True when something changed.
+/// Allows only this incarnation of a standby to replicate, and disconnects other incarnations. True if anything changed.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Parameter`].
@@ -94,7 +94,7 @@ pub async fn admit_standby(
     Ok(changed)
 }
 
-/// What the writer sees of its standby.
+/// Reads the writer's semi-synchronous replication status.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -108,7 +108,7 @@ pub async fn standby_state(server: &RunningMysql) -> Result<StandbyState, Engine
     })
 }
 
-/// Asks the standby for an answer, which comes once it has everything.
+/// Asks the standby for an acknowledgement, which comes once it has everything.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -117,7 +117,7 @@ pub async fn listen_to_standby(server: &RunningMysql) -> Result<(), EngineError>
     probe(server).await
 }
 
-/// Makes a commit that the standby answers for. Clients may wait for one: see `in_step`.
+/// Makes a commit that the standby acknowledges. Clients may wait for one: see `in_step`.
 ///
 /// # Errors
 /// [`EngineError::Mysql`].
@@ -178,7 +178,7 @@ async fn pass_barrier(server: &RunningMysql) -> Result<(), EngineError> {
     }
 }
 
-/// Has no commit wait any more.
+/// Stops commits from waiting for a standby.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -204,7 +204,7 @@ fn forever(server: &RunningMysql) -> &'static str {
     }
 }
 
-/// What the variables are called that say how long commits wait, and whether they do.
+/// The names of the variables that set the semi-synchronous timeout and enable the wait.
 fn variables(server: &RunningMysql) -> (&'static str, &'static str) {
     let flavour = server.flavour();
     (
@@ -224,14 +224,14 @@ pub(crate) async fn waits(server: &RunningMysql) -> Result<bool, EngineError> {
     Ok(!rows.is_empty())
 }
 
-/// What a server counts of commits that wait.
+/// A server's semi-synchronous replication counters.
 #[derive(Debug, Default)]
 struct Counters {
     is_on: bool,
     followers: u64,
     answers: u64,
     waiting: u64,
-    /// Commits that nobody answered for.
+    /// Commits that no standby acknowledged.
     alone: u64,
 }
 
@@ -239,7 +239,7 @@ impl Counters {
     async fn read(server: &RunningMysql) -> Result<Counters, EngineError> {
         let (prefix, answers) = match server.flavour() {
             Flavour::Mariadb => ("Rpl_semi_sync_master_", "get_ack"),
-            // It counts the commits that were answered for.
+            // It counts the commits that were acknowledged.
             Flavour::Mysql => ("Rpl_semi_sync_source_", "yes_tx"),
         };
         let ask = format!("SHOW GLOBAL STATUS LIKE '{prefix}%'");

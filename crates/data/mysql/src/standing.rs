@@ -1,4 +1,4 @@
-//! The settings that stand for every server of a flavour.
+//! The fixed and default settings of each flavour.
 
 use crate::config::EVENT_SCHEDULER;
 use crate::flavour::Flavour;
@@ -15,7 +15,7 @@ const OF_MYSQL_LOADED: &str = "semisync_source.so;semisync_replica.so;mysql_clon
 
 type Settings = &'static [(&'static str, &'static str)];
 
-/// What cannot be changed.
+/// Settings that parameters cannot override.
 const OWNED: Settings = &[
     // In the first binary log after a start a server looks for what it has to commit or roll back: short ones are read fast.
     ("max_binlog_size", "64M"),
@@ -44,16 +44,16 @@ const OF_MARIADB: Settings = &[
     ("rpl_semi_sync_master_wait_point", "AFTER_SYNC"),
     // A standby that is promoted first tries to say goodbye to its primary, which may be paused. 0 would be for ever.
     ("rpl_semi_sync_slave_kill_conn_timeout", "1"),
-    // A follower that hears nothing for so long asks anew.
+    // A follower reconnects after this many seconds of silence.
     ("slave_net_timeout", "10"),
     ("symbolic_links", "OFF"),
     ("log_warnings", "2"),
-    // What a follower applies has hashes of passwords in it, the master user's too.
+    // Replicated statements contain password hashes, the master user's too.
     ("log_disabled_statements", "slave,sp"),
     ("log_slow_disabled_statements", "slave,sp"),
     ("feedback", "OFF"),
     ("old_passwords", "0"),
-    // Passwords are set by their hashes, which a policy that users have installed cannot judge.
+    // Passwords are set by their hashes, which a policy that users have installed cannot validate.
     ("strict_password_validation", "OFF"),
     // Since 11.4 a server keeps every binary log until a follower has come, which a cluster without readers never sees. Older
     // ones pass over what is `loose` and unknown to them.
@@ -71,7 +71,8 @@ const OF_MYSQL: Settings = &[
     ("replica_net_timeout", "10"),
     // The protocol of the X plugin has a port of its own.
     ("mysqlx", "OFF"),
-    // What older clients log in with: 8.0 makes accounts of that kind, as at AWS, 8.4 has it and does not load it by itself.
+    // The authentication plugin of older clients: 8.0 makes accounts of that kind, as at AWS, 8.4 has it and does not load it by
+    // itself.
     (
         "loose_default_authentication_plugin",
         "mysql_native_password",
@@ -79,7 +80,7 @@ const OF_MYSQL: Settings = &[
     ("loose_mysql_native_password", "ON"),
 ];
 
-/// What stands unless a parameter says otherwise.
+/// Defaults that parameters can override.
 const DEFAULTS: Settings = &[
     ("character_set_server", CHARACTER_SET),
     // As MySQL has it.
@@ -106,7 +107,7 @@ pub(crate) fn loaded(flavour: Flavour) -> &'static str {
     }
 }
 
-/// What a server has whatever its parameters say.
+/// The settings that parameters cannot override.
 pub(crate) fn owned(flavour: Flavour) -> impl Iterator<Item = (&'static str, &'static str)> {
     let own = match flavour {
         Flavour::Mariadb => OF_MARIADB,
@@ -115,7 +116,7 @@ pub(crate) fn owned(flavour: Flavour) -> impl Iterator<Item = (&'static str, &'s
     OWNED.iter().chain(own).copied()
 }
 
-/// What a server has unless a parameter says otherwise.
+/// The defaults that parameters can override.
 pub(crate) fn defaults(flavour: Flavour) -> impl Iterator<Item = (&'static str, &'static str)> {
     let own = match flavour {
         Flavour::Mariadb => &[][..],
@@ -124,7 +125,7 @@ pub(crate) fn defaults(flavour: Flavour) -> impl Iterator<Item = (&'static str, 
     DEFAULTS.iter().chain(own).copied()
 }
 
-/// What a parameter has when it is set no more; none where that is the server's own.
+/// Our default for a parameter that is reset; none if the server's own default applies.
 pub(crate) fn default_of(flavour: Flavour, name: &str) -> Option<&'static str> {
     let mut all = defaults(flavour);
     all.find(|(known, _)| *known == name)

@@ -1,6 +1,6 @@
-//! A copy of a running server's data as it is at one moment: the server stands still until the copy is whole.
+//! Copies a running server's data by pausing its process until the copy is complete.
 //!
-//! What a server writes before it stands is as if it had crashed then: one that is started on the copy recovers from that.
+//! The copy is crash-consistent: a server that starts on it runs crash recovery.
 
 use std::fs;
 use std::io;
@@ -19,11 +19,11 @@ use crate::running::RunningMysql;
 use crate::standby::NO_SUCH_TABLE;
 use crate::writes::{LOCK_WAIT_TIMEOUT, WAIT};
 
-/// How long a server may take to stand still: its threads finish what the kernel does for them.
+/// Timeout for a server to pause: its threads first finish their system calls.
 const STAND_MAX: Duration = Duration::from_secs(10);
 const POLL_EVERY: Duration = Duration::from_millis(1);
 
-/// A server that stands still until this is dropped.
+/// A guard that keeps a server paused until it is dropped.
 struct Standing(Pid);
 
 impl Standing {
@@ -43,7 +43,7 @@ impl Standing {
 
 impl Drop for Standing {
     fn drop(&mut self) {
-        // A server that has ended meanwhile needs no such word.
+        // A server that has ended meanwhile needs no signal.
         let _ = kill(self.0, Signal::SIGCONT);
     }
 }
@@ -80,7 +80,7 @@ impl RunningMysql {
             copy_tree(&from, &to, |file| is_log(&from, file))?;
             let last = log_files(&from)?.pop().unwrap_or_default();
             add_log(&from, &to, &last, fs::metadata(from.join(&last))?.len())?;
-            // Whoever resumes a zone wakes it.
+            // Check that the server is still paused: resuming a zone also resumes it.
             if stands(pid)? {
                 Ok(())
             } else {
@@ -135,7 +135,7 @@ impl RunningMysql {
     }
 }
 
-/// Copies files and folders, but for those that are left out. What the copy itself lies in is not copied.
+/// Copies files and folders, but for those that are left out. The folder that contains the destination is not copied.
 pub(crate) fn copy_tree(
     from: &Path,
     to: &Path,

@@ -71,7 +71,7 @@ fn bytes_if_nameless(descriptor: &Path) -> io::Result<u64> {
     Ok(fs::metadata(descriptor)?.blocks() * BLOCK_BYTES)
 }
 
-/// A container's root lacks `CAP_SYS_PTRACE`, so it looks as the engine's account. Only one short-lived thread takes those ids.
+/// A container's root lacks `CAP_SYS_PTRACE`, so it reads as the engine's account. Only one short-lived thread takes those ids.
 fn nameless_bytes_as(account: &EngineAccount, pid: u32) -> io::Result<u64> {
     let uid = Uid::from_raw(account.uid());
     let gid = Gid::from_raw(account.gid());

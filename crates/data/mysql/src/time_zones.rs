@@ -1,7 +1,7 @@
 //! Names of time zones, as in `Europe/Berlin`: MariaDB has tables for them, and nothing in them at first.
 //!
-//! What they hold comes from this host's time zone database, with the names that it lacks (`zone_names`). Followers
-//! get it as they get everything else.
+//! Their content comes from this host's time zone database, with the names that it lacks (`zone_names`). Followers get it as they
+//! get everything else.
 
 use std::collections::HashMap;
 
@@ -20,7 +20,7 @@ const ROWS_MAX: usize = 10_000;
 /// The same zones again under other names, with and without leap seconds.
 const COPIES: [&str; 2] = ["posix/", "right/"];
 
-/// What the tables hold, from 1970 on: the server converts nothing older.
+/// The rows of the time zone tables, from 1970 on: the server converts nothing older.
 #[derive(Debug, Default)]
 struct Tables {
     known: HashMap<Changes, usize>,
@@ -108,7 +108,7 @@ impl Tables {
 struct Changes {
     /// Seconds from UTC, whether that is summer time, and how it is called. The first one is in force at the beginning.
     kinds: Vec<(i32, bool, String)>,
-    /// From which second on which of them is.
+    /// The transitions: the second at which each starts, and the index of its offset type.
     at: Vec<(i64, usize)>,
 }
 

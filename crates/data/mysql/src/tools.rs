@@ -14,9 +14,9 @@ use crate::server::MysqlHost;
 const MARIADB_INSTALLER: &str = "mariadb-install-db";
 const MYSQL_INSTALLER: &str = "mysqld-initialize";
 
-/// Makes an empty database, straight in the data folder, which is somebody else's mount and cannot be renamed. What is in
-/// it before is removed; when this fails, what is there is of no use. `lower_case` is the parameter `lower_case_table_names`,
-/// which MySQL keeps for good.
+/// Makes an empty database, straight in the data folder, which is somebody else's mount and cannot be renamed. Existing content
+/// is removed, and the folder is unusable after a failure. `lower_case` is the parameter `lower_case_table_names`, which MySQL
+/// keeps for good.
 ///
 /// # Errors
 /// [`EngineError::Tool`], [`EngineError::NoSpace`], [`EngineError::Io`], [`EngineError::AlreadyServed`].

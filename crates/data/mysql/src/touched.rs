@@ -14,11 +14,11 @@ use crate::words::Words;
 
 /// Where a snapshot lies in the log.
 pub(crate) struct Window {
-    /// The transactions of a moment shortly before it.
+    /// The GTIDs executed shortly before the snapshot.
     pub(crate) before: GtidSet,
-    /// Those that it has for certain.
+    /// The GTIDs that the snapshot certainly includes.
     pub(crate) seen: GtidSet,
-    /// It may have further ones up to here.
+    /// The snapshot may include further transactions up to this position.
     pub(crate) unsure_until: Option<BinlogPlace>,
 }
 

@@ -1,4 +1,4 @@
-//! A MySQL that led and is to follow: what nobody had answered for is undone as it starts.
+//! Rolls back a former MySQL primary's unacknowledged transactions when it restarts as a follower.
 //!
 //! A commit that waits for the standby is in the binary log, and only prepared in the tables. At its next start a server commits
 //! what it finds in the log and rolls back what it does not: so the log is cut before the first transaction that the present

@@ -5,7 +5,7 @@
 //! - With `AUTO_INCREMENT` each numbers the rows in the order in which it has stored them. In a table without a key that order
 //!   differs between servers.
 //!
-//! So they are looked for: an archive's chain ends before one, and a follower that has applied one is copied afresh.
+//! So they are detected: an archive's chain ends before one, and a follower that has applied one is copied afresh.
 
 use std::fs;
 
@@ -19,7 +19,8 @@ use crate::words::Words;
 /// For users: why a copy or a chain of log ends.
 pub const UNREPEATABLE: &str =
     "an ALTER TABLE added a column that each server fills with its own values";
-/// In a follower's data folder, once it has applied such a statement. It goes with the data.
+/// A marker file in a follower's data folder, created once it has applied a non-deterministic statement. It is removed with the
+/// data.
 pub(crate) const DIFFERS: &str = "quorate-differs";
 /// The functions whose values the log does not carry. It has the time, and the seed of `RAND`.
 const FUNCTIONS: [&str; 14] = [
@@ -39,7 +40,7 @@ const FUNCTIONS: [&str; 14] = [
     "uuid_v7",
 ];
 
-/// Whether a follower has applied such a statement, so that its data is not its source's.
+/// Whether a follower has applied a non-deterministic statement, so that its data is not its source's.
 ///
 /// # Errors
 /// [`EngineError::Io`].
@@ -54,7 +55,7 @@ pub async fn differs_from_source(server: &RunningMysql) -> Result<bool, EngineEr
     .await
 }
 
-/// Whether a server has logged such a statement since the last call, or since its start.
+/// Whether a server has logged a non-deterministic statement since the last call, or since its start.
 ///
 /// # Errors
 /// [`EngineError::Io`].

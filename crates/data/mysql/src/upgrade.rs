@@ -19,7 +19,7 @@ use crate::server::MysqlServer;
 use crate::still::copy_tree;
 use crate::tools::{option, run_beside};
 
-/// The first version without accounts of the older kind.
+/// The first MySQL version without native password authentication.
 const WITHOUT_NATIVE: MysqlVersion = MysqlVersion(9, 0, 0);
 const MARIADB_TOOL: &str = "mariadb-upgrade";
 const CHECK_MAX: Duration = Duration::from_secs(60);
@@ -53,7 +53,7 @@ impl MysqlUpgrade {
         }
     }
 
-    /// Looks for what the later version could not go on with.
+    /// Checks for anything that is incompatible with the target version.
     ///
     /// # Errors
     /// [`EngineError::DataUnusable`] says what was found; [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -91,10 +91,11 @@ impl MysqlUpgrade {
         ))
     }
 
-    /// Copies the data, on which no server runs, and brings the copy over; durable when this returns. `admin_password` as in [`MysqlServer::launch`].
+    /// Copies the data, on which no server runs, and upgrades the copy; durable when this returns. `admin_password` as in
+    /// [`MysqlServer::launch`].
     ///
     /// # Errors
-    /// [`EngineError::ExitedEarly`] with the server's words when the version does not take the data; [`EngineError::Tool`],
+    /// [`EngineError::ExitedEarly`] with the server's message when the version does not take the data; [`EngineError::Tool`],
     /// [`EngineError::NoSpace`], [`EngineError::Io`].
     pub async fn bring_over(&self, admin_password: &str) -> Result<(), EngineError> {
         let from = self.from.data();

@@ -12,7 +12,7 @@ use crate::parameters::SET_AT_START;
 use crate::running::RunningMysql;
 
 const DOING: &str = "ask for the variables";
-/// The most words of an enumeration; there are some 110 locales.
+/// Maximum values of an enumeration; there are some 110 locales.
 const WORDS_MAX: u64 = 256;
 
 fn texts<const N: usize>(row: &Row) -> [String; N] {

@@ -1,6 +1,7 @@
 //! The words of a logged statement: enough of SQL's lexical rules to tell keywords from names, texts and comments.
 
-/// A statement's words in lower case, and its other signs. What was in quotes begins with a backtick, and has no closing one.
+/// Iterates over a statement's tokens: lower-cased words and punctuation. A quoted token begins with a backtick, and has no
+/// closing one.
 pub(crate) struct Words<'a>(&'a [u8]);
 
 impl Words<'_> {

@@ -1,7 +1,7 @@
-//! Letting clients read only, though the server follows nobody.
+//! Makes a primary read-only for clients.
 //!
-//! `read_only` holds for all but those who may pass it over. A role may, which the master user can take for a session: so what is
-//! there can be removed. No follower gets the role, and a restart removes it.
+//! The master user can activate a role that bypasses `read_only`, in order to delete data. The role is not replicated, and a
+//! restart removes it.
 
 use quorate_engines::EngineError;
 
@@ -14,7 +14,7 @@ use crate::{ADMIN_USER, REPLICATION_USER};
 /// The role with which the master user writes all the same.
 pub const FREE_STORAGE_ROLE: &str = "rds_free_storage";
 
-/// How long the server waits for what clients write before that is ended. New writes wait meanwhile.
+/// How long the server waits for clients' running writes before they are killed. New writes wait meanwhile.
 pub(crate) const WAIT: &str = "SET SESSION lock_wait_timeout = 1";
 /// Keeps a session's statements out of the binary log.
 pub(crate) const UNLOGGED: &str = "SET SESSION sql_log_bin = 0";
@@ -22,7 +22,7 @@ pub(crate) const UNLOGGED: &str = "SET SESSION sql_log_bin = 0";
 pub(crate) const LOCK_WAIT_TIMEOUT: u16 = 1205;
 
 impl RunningMysql {
-    /// Has clients read only, but for a master user that takes the role. False while what they wrote before is being ended: ask
+    /// Makes clients read-only, except a master user with the bypass role. False while running writes are being killed: call it
     /// again.
     ///
     /// # Errors

@@ -23,7 +23,7 @@ const TOTALS: &str = "
          (SELECT max(age(datfrozenxid)) AS ids FROM pg_database) oldest";
 const WRITES: &str =
     "SELECT sum(writes)::float8, sum(write_time) / 1000 FROM pg_stat_io WHERE object <> 'wal'";
-/// Before version 16, the time of these is not kept.
+/// Before version 16, these writes are not timed.
 const UNTIMED_WRITES: &str = "SELECT (buffers_checkpoint + buffers_clean + buffers_backend)::float8, NULL::float8 FROM pg_stat_bgwriter";
 
 pub(crate) async fn read(admin: &Client) -> Result<Activity, EngineError> {

@@ -46,7 +46,7 @@ impl AdminConnections {
         }
     }
 
-    /// The kept connection; a fresh one when it is broken.
+    /// The cached connection, reopened if it is broken.
     pub(crate) async fn kept(&self) -> Result<Arc<Client>, EngineError> {
         let mut kept = self.kept.lock().await;
         if let Some(client) = kept.as_ref().filter(|client| !client.is_closed()) {

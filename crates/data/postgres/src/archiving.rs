@@ -1,7 +1,7 @@
-//! The write-ahead log on its way to an archive.
+//! WAL archiving.
 //!
-//! A slot keeps the files that are not archived yet. What goes to the archive ends with a transaction of the administrator's:
-//! so a restore to an earlier moment always finds a transaction that tells it where to stop.
+//! A slot keeps the files that are not archived yet. Each archived range ends with a transaction of the administrator's: so a
+//! restore to an earlier point in time always finds a transaction that tells it where to stop.
 
 use std::fs;
 use std::path::Path;
@@ -13,7 +13,7 @@ use crate::probe::{ask, get};
 use crate::running::RunningPostgres;
 use crate::timelines::{Ancestry, history_file};
 
-/// The slot that keeps what is not archived.
+/// The replication slot that retains unarchived WAL.
 pub const ARCHIVE_SLOT: &str = "quorate_archive";
 /// The folder of the log in a data folder.
 pub(crate) const LOG_FOLDER: &str = "pg_wal";
@@ -23,7 +23,7 @@ const POLL_EVERY: Duration = Duration::from_millis(20);
 const ENDED: &str = "SELECT pg_current_snapshot()::text";
 
 impl RunningPostgres {
-    /// A text that is another one once any transaction has ended since.
+    /// A token that changes whenever a transaction ends.
     ///
     /// # Errors
     /// [`EngineError::Sql`].
@@ -32,8 +32,8 @@ impl RunningPostgres {
         get(&rows[0], 0)
     }
 
-    /// Commits an empty transaction, and tells up to where the log, which is on disk by then, has it.
-    /// With it comes what [`RunningPostgres::ended_transactions`] says as long as no transaction ends beyond that place.
+    /// Commits an empty transaction, and returns a flushed WAL position that includes it. Also returns the value that
+    /// [`RunningPostgres::ended_transactions`] keeps until a transaction ends beyond that position.
     ///
     /// # Errors
     /// [`EngineError::Sql`], [`EngineError::Timeout`].
@@ -43,7 +43,7 @@ impl RunningPostgres {
         let doing = "mark the log";
         let admin = self.admin().await?;
         ask(&admin, doing, "SELECT pg_current_xact_id()::text", &[]).await?;
-        // Before the place is read: a commit in between is news at the next look, and not forgotten.
+        // Read this before the position, so that the next poll notices a commit in between.
         let ended = get(&ask(&admin, doing, ENDED, &[]).await?[0], 0)?;
         let rows = ask(&admin, doing, PLACE, &[]).await?;
         let (position, timeline): (String, String) = (get(&rows[0], 0)?, get(&rows[0], 1)?);
@@ -70,7 +70,7 @@ impl RunningPostgres {
         Ok((place, ended))
     }
 
-    /// Where the log lies that follows `after` and reaches to `end`, which is on disk: some `bytes_max` of it.
+    /// The WAL's byte ranges from `after` towards the flushed position `end`, about `bytes_max` in all.
     ///
     /// # Errors
     /// [`EngineError::Unexpected`] when the server's history has never been at `after`.
@@ -136,7 +136,7 @@ impl RunningPostgres {
     }
 }
 
-/// What the history file of a timeline says; nothing for the first one.
+/// Reads a timeline's history file. The first timeline has none.
 pub(crate) fn read_history(folder: &Path, timeline: TimelineId) -> Result<String, EngineError> {
     if timeline.0 <= 1 {
         return Ok(String::new());

@@ -1,8 +1,7 @@
 //! Turns waiting for the synchronous standby on and off, and proves it.
 //!
-//! After a reload nothing in SQL tells whether every backend waits already: the switch that they
-//! look at (`WalSndCtl->sync_standbys_defined`) is set by the checkpointer some time later. The
-//! proof:
+//! After a reload nothing in SQL tells whether every backend waits already: the switch that they check
+//! (`WalSndCtl->sync_standbys_defined`) is set by the checkpointer some time later. The proof:
 //!
 //! 1. name a standby that does not exist;
 //! 2. commit a probe until one is seen to *wait*: the switch is on. Every commit record written
@@ -33,8 +32,8 @@ const NOBODY: &str = "quorate_barrier";
 const PROBE: &str = "SELECT pg_logical_emit_message(true, 'quorate', 'barrier')";
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// Whether a server of this version has commits wait for the standby that it is started with from the first one on. Before
-/// 17.5, 16.9, 15.13 and 14.18 those of the first moment may not (release notes of 17.5: "race condition in handling of
+/// Whether a server of this version has commits wait for the standby that it is started with from the first one on. Before 17.5,
+/// 16.9, 15.13 and 14.18 commits just after startup may not (release notes of 17.5: "race condition in handling of
 /// `synchronous_standby_names` immediately after startup").
 #[must_use]
 pub fn waits_from_start(version: EngineVersion) -> bool {

@@ -1,13 +1,12 @@
 //! Hands a client's cancel request on, unless it would break a promise.
 //!
-//! A backend that is cancelled while it waits for the synchronous standby tells its client that the
-//! commit succeeded, with a warning, although the standby may not have it (`SyncRepWaitForLSN`). So
-//! a request is dropped while its backend waits for the standby or writes the log before that. It
-//! is then as if the request had come a moment too late, which clients must expect anyway.
+//! A backend that is cancelled while it waits for the synchronous standby tells its client that the commit succeeded, with a
+//! warning, although the standby may not have it (`SyncRepWaitForLSN`). So a request is dropped while its backend waits for the
+//! standby or writes the log before that. It is then as if the request had come slightly too late, which clients must expect
+//! anyway.
 //!
-//! A server with the module that guards commits (see `commit_guard`) keeps that promise itself,
-//! whichever way a cancel comes. Without it two gaps are left: the signal is sent a moment after the
-//! backend was looked at, which may enter its commit within that moment, and a cancel inside TLS is
+//! A server with the module that guards commits (see `commit_guard`) keeps that promise itself, whichever way a cancel comes.
+//! Without it two gaps are left: the backend may enter its commit between the check and the signal, and a cancel inside TLS is
 //! not seen here.
 
 use std::time::Duration;
@@ -26,12 +25,12 @@ const CANCEL_CODE: u32 = 80_877_102;
 /// How long the server may take to read a request and close the connection.
 const DELIVER_WAIT: Duration = Duration::from_secs(2);
 
-/// What became of a cancel request.
+/// The outcome of a cancel request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CancelOutcome {
-    /// The server has it.
+    /// The request was forwarded to the server.
     Delivered,
-    /// Its backend commits, or is gone, or the packet is none.
+    /// The backend is committing or gone, or the packet is invalid.
     Dropped,
 }
 
@@ -39,9 +38,8 @@ impl RunningPostgres {
     /// Hands on one cancel request, as the client sent it.
     ///
     /// # Errors
-    /// [`EngineError::Sql`] when the backend could not be looked at, [`EngineError::Io`] or
-    /// [`EngineError::Timeout`] when the server could not be reached. The request is then not
-    /// repeated.
+    /// [`EngineError::Sql`] when the backend could not be checked, [`EngineError::Io`] or [`EngineError::Timeout`] when the
+    /// server could not be reached. The request is then not repeated.
     pub async fn deliver_cancel(&self, packet: &[u8]) -> Result<CancelOutcome, EngineError> {
         let Some(pid) = backend_of(packet) else {
             return Ok(CancelOutcome::Dropped);

@@ -14,7 +14,7 @@ const PREPARE: &str = "SET statement_timeout = 0;
     DROP SCHEMA IF EXISTS quorate_check CASCADE;
     CREATE SCHEMA quorate_check;
     CREATE EXTENSION amcheck SCHEMA quorate_check;";
-/// The first row of a table that cannot be right, if any is. Each page that is read has its checksum looked at.
+/// Finds a table's first corrupt row, if any. Reading a page also verifies its checksum.
 const TABLES: &str = "SELECT format('%s, page %s: %s', c.oid::regclass, v.blkno, v.msg)
       FROM pg_class c JOIN pg_am a ON a.oid = c.relam AND a.amname = 'heap',
            LATERAL quorate_check.verify_heapam(c.oid, check_toast => true) v

@@ -51,7 +51,7 @@ struct Reader {
 }
 
 impl RunningPostgres {
-    /// Takes checksums from a place in the rotation on, until the deadline or until a user waits for it.
+    /// Takes checksums from a position in the rotation on, until the deadline or until a user waits for it.
     ///
     /// # Errors
     /// [`EngineError::Sql`].
@@ -168,7 +168,7 @@ impl Reader {
         snapshot(&self.client).await
     }
 
-    /// Adds parts from a place on. Answers where it stopped, unless it came to the database's end.
+    /// Adds parts from a position on. Answers where it stopped, unless it came to the database's end.
     async fn read(
         &self,
         from: Rotation,

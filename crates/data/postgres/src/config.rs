@@ -4,8 +4,7 @@
 //! - Settings that replication, fencing or the administrator's access stand on cannot be
 //!   overridden.
 //! - A value cannot leave its quotes, nor a name its line.
-//! - Nobody but the administrator comes in through the socket; the administrator through nothing
-//!   else.
+//! - Nobody but the administrator logs in through the socket; the administrator through nothing else.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -67,7 +66,7 @@ pub struct PostgresConfig {
     pub tls: TlsFiles,
     /// Whether clients must use TLS (`rds.force_ssl`).
     pub force_ssl: bool,
-    /// How members of `rds_iam` come in.
+    /// How members of `rds_iam` log in.
     pub token_logins: TokenLogins,
     /// The server to follow; `None` for one that takes writes.
     pub upstream: Option<Upstream>,

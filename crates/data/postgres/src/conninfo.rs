@@ -1,4 +1,4 @@
-//! How a member reaches the server that it copies, follows and rewinds to.
+//! The connection settings for a member's upstream server, used for base backups, replication and rewinds.
 
 use std::fmt::Write;
 use std::time::Duration;

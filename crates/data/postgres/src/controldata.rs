@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_engines::{EngineError, TimelineId, WalPosition};
 
-/// The telling part of a data folder's control file.
+/// The relevant fields of a data folder's control file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControlData {
     /// In PostgreSQL's words: `shut down`, `in production`, `shut down in recovery`, …
@@ -55,7 +55,7 @@ pub fn raise_to(settings: &mut BTreeMap<String, String>, floors: &BTreeMap<Strin
 }
 
 impl ControlData {
-    /// Whether the server was stopped in order.
+    /// Whether the server was shut down cleanly.
     #[must_use]
     pub fn shut_down(&self) -> bool {
         self.state == "shut down" || self.state == "shut down in recovery"

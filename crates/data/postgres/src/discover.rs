@@ -19,7 +19,7 @@ const PROGRAMS: [&str; 6] = [
     "pg_rewind",
 ];
 
-/// Older ones lack options of their tools, and functions, that are asked for here.
+/// The oldest supported major version. Older ones lack tool options and functions that are used here.
 const MAJOR_MIN: u32 = 14;
 /// Where Debian and its relatives put each major version.
 const DEBIAN_ROOT: &str = "/usr/lib/postgresql";
@@ -65,7 +65,7 @@ pub struct PostgresInstall {
 }
 
 impl PostgresInstall {
-    /// Looks at one folder of programs.
+    /// Opens the installation in one folder of programs.
     ///
     /// # Errors
     /// [`EngineError::NotInstalled`] names the program that is missing, or the version that cannot
@@ -99,7 +99,7 @@ impl PostgresInstall {
         Ok(found)
     }
 
-    /// The same programs, with the version that they have at this moment.
+    /// The same installation, with its current version.
     ///
     /// # Errors
     /// As [`PostgresInstall::open`].
@@ -150,7 +150,7 @@ impl PostgresInstall {
         self.asks_directories
     }
 
-    /// Why users cannot come in with tokens; none where they can.
+    /// Why users cannot log in with tokens; none where they can.
     #[must_use]
     pub fn lacks_tokens(&self) -> Option<String> {
         (!self.asks_directories).then(|| {
@@ -197,13 +197,13 @@ impl PostgresInstall {
         self.bin.join(name)
     }
 
-    /// A command that runs one of its programs for what it prints. Of the host's folders it is sure to see those that are
-    /// `shown`.
+    /// A command that runs one of the installation's programs to capture its output. The host folders in `shown` are visible to
+    /// it.
     pub(crate) fn command(&self, name: &str, args: &[&str], shown: &[&Path]) -> Command {
         self.place.command(&self.program(name), args, shown)
     }
 
-    /// What a program below a guard sees, with these folders of the host.
+    /// The file system view of a guarded program, with these host folders visible.
     pub(crate) fn view(&self, shown: &[&Path]) -> MountView {
         self.place.view(&[&self.program("postgres")], shown)
     }

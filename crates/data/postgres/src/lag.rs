@@ -10,17 +10,17 @@ use crate::running::RunningPostgres;
 /// How far a follower lags behind what it knows of its upstream.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct FollowerLag {
-    /// Bytes of log that the upstream has sent word of and that are not applied.
+    /// Bytes of WAL that the upstream has reported and that are not yet replayed.
     pub bytes: u64,
     /// The lag in milliseconds, at most; 0 when everything received is applied.
     /// `None` when it has neither applied a commit nor caught up since its start.
     pub ms: Option<u64>,
-    /// Whether it streams at this moment: else the figures stand still while the lag grows.
+    /// Whether the follower is streaming. If not, these figures freeze while the real lag grows.
     pub streaming: bool,
-    /// Whether it has stopped to apply what it receives: on order, or because its upstream was given more of something
-    /// than it has, as of `max_connections`. Then it goes on once it was started with as much.
+    /// Whether WAL replay is paused: on request, or because the upstream has a higher setting, such as `max_connections`. In that
+    /// case a restart with the higher value resumes it.
     pub paused: bool,
-    /// Why it applies nothing at this moment.
+    /// Why replay is currently waiting.
     pub wait: Option<ReplayWait>,
 }
 

@@ -81,5 +81,5 @@ pub const ADMIN_ROLE: &str = "rdsadmin";
 pub const ADMIN_DATABASE: &str = "rdsadmin";
 /// The role that copies, follows and rewinds; comes with a client certificate of that name only.
 pub const REPLICATION_ROLE: &str = "rdsrepladmin";
-/// The role whose members come in with tokens, where the instance offers that.
+/// The role whose members log in with tokens, where the instance offers that.
 pub const TOKEN_ROLE: &str = "rds_iam";

@@ -1,6 +1,6 @@
 //! The locales that databases sort by, the same on every host.
 //!
-//! The order of text is in each index, and C libraries change theirs. So this program brings locales of its own, which never
+//! Indexes depend on the collation order, and C libraries change theirs. So this program brings locales of its own, which never
 //! change (`locales/`), and new data is made with them. A mark in the data folder tells so and goes with every copy: data from
 //! before, or from a host whose C library cannot read them, stays with the locales of its host.
 
@@ -28,7 +28,7 @@ macro_rules! packed {
 }
 
 const CHARACTERS: &[u8] = packed!("ctype");
-/// Orders of text, and the locales that have them.
+/// The bundled collation orders, and the locales that use each.
 const ORDERS: [(&[u8], &[&str]); 4] = [
     (
         packed!("collate-common"),
@@ -41,17 +41,17 @@ const ORDERS: [(&[u8], &[&str]); 4] = [
     (packed!("collate-ko"), &["ko_KR"]),
 ];
 
-/// Whether this data was made with them.
+/// Whether this data folder was created with the bundled locales.
 pub(crate) fn are_used(data: &Path) -> bool {
     data.join(MARK).exists()
 }
 
-/// Marks data that was made with them.
+/// Marks a data folder as created with the bundled locales.
 pub(crate) fn mark(data: &Path, account: &EngineAccount) -> io::Result<()> {
     durable::write_whole(&data.join(MARK), b"1\n", 0o600, account)
 }
 
-/// What comes before a command that is to find them.
+/// The command prefix that makes a program find the bundled locales.
 ///
 /// # Errors
 /// When they cannot be put into the folder of modules.
@@ -63,7 +63,7 @@ pub(crate) fn before_command(host: &PostgresHost) -> io::Result<Vec<OsString>> {
     Ok(vec!["/usr/bin/env".into(), variable])
 }
 
-/// As `before_command`, where this data was made with them; else nothing.
+/// As `before_command`, where this data was made with the bundled locales; else nothing.
 pub(crate) fn before_command_on(host: &PostgresHost, data: &Path) -> io::Result<Vec<OsString>> {
     if are_used(data) {
         before_command(host)
@@ -72,14 +72,14 @@ pub(crate) fn before_command_on(host: &PostgresHost, data: &Path) -> io::Result<
     }
 }
 
-/// Unpacks them, if they are not there yet.
+/// Unpacks the bundled locales, unless they are already there.
 fn provide(modules: &Path) -> io::Result<PathBuf> {
     let folder = modules.join(FOLDER);
     if folder.is_dir() {
         return Ok(folder);
     }
     make_open_dir(modules)?;
-    // Others may do the same at this moment: whoever is first is as good.
+    // Others may unpack concurrently, and any winner's result will do.
     let growing = modules.join(format!(
         "{FOLDER}.{}-{:x}",
         std::process::id(),
@@ -125,7 +125,7 @@ fn names() -> Vec<&'static str> {
         .collect()
 }
 
-/// The version of the server's C library, which PostgreSQL takes for that of the order of text.
+/// The version of the server's C library, which PostgreSQL uses as the collation version.
 pub(crate) const LIBRARY_VERSION: &str = "SELECT pg_database_collation_actual_version(oid)
      FROM pg_database WHERE datname = current_database()";
 
@@ -146,7 +146,8 @@ pub(crate) fn refresh_versions() -> String {
     )
 }
 
-/// SQL that gives a database a collation for each of them, as `initdb` does for those of the host. Can be run again at any time.
+/// SQL that gives a database a collation for each bundled locale, as `initdb` does for those of the host. Can be run again at any
+/// time.
 pub(crate) fn collations() -> String {
     format!(
         "DO $do$ DECLARE locale text; name text; BEGIN

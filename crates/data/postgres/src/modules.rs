@@ -28,7 +28,7 @@ struct Module {
     source: &'static str,
     /// As built with this program, by major version; empty where there was no compiler.
     built: [(u32, &'static [u8]); 4],
-    /// What users go without where it cannot be had.
+    /// The feature that users lose if the module is unavailable.
     loss: &'static str,
 }
 
@@ -71,7 +71,7 @@ static MASTER_USER: Module = module!(
      replication"
 );
 
-/// Where the modules of one server are; none for one that cannot be had.
+/// The paths of one server's modules; none for an unavailable one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Modules {
     pub(crate) commit_guard: Option<PathBuf>,
@@ -79,8 +79,8 @@ pub(crate) struct Modules {
 }
 
 impl Modules {
-    /// Those for the host's version, put there if they are not yet. `paths` holds data that no server runs on, for the
-    /// trial. Warns once a process of each that cannot be had.
+    /// Returns the modules for the host's version, and installs missing ones. `paths` holds an idle data folder for the load
+    /// test. Warns once per process about each unavailable module.
     pub(crate) async fn provide(host: &PostgresHost, paths: &MemberPaths) -> Modules {
         Modules {
             commit_guard: COMMIT_GUARD.provide(host, paths).await,
@@ -88,7 +88,7 @@ impl Modules {
         }
     }
 
-    /// What users go without, for each module that cannot be had.
+    /// The features that users lose, one for each unavailable module.
     pub(crate) fn losses(&self) -> impl Iterator<Item = &'static str> {
         let all = [
             (&self.commit_guard, &COMMIT_GUARD),
@@ -105,7 +105,7 @@ impl Modules {
     }
 }
 
-/// The versions whose interfaces the sources were held against.
+/// The versions whose interfaces the sources were checked against.
 pub const MAJORS: std::ops::RangeInclusive<u32> = 15..=18;
 /// Asked for in this order when `CC` names none.
 const COMPILERS: [&str; 2] = ["cc", "gcc"];

@@ -1,4 +1,4 @@
-//! Questions to a running server, each one statement with a typed answer.
+//! Status queries to a running server, each one statement with a typed result.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use tokio_postgres::{Client, Row};
 
 use crate::error::sql_error;
 
-/// Where a server stands in its log.
+/// A server's recovery state and WAL positions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServerState {
     /// Whether it follows (or recovers), and takes no writes.
@@ -23,7 +23,7 @@ pub struct ServerState {
     pub receive: Option<WalPosition>,
     /// Applied; `None` when nothing was since its start.
     pub replay: Option<WalPosition>,
-    /// Whether it streams from an upstream at this moment.
+    /// Whether it is currently streaming from an upstream.
     pub streaming: bool,
     /// Since when it runs: tells one start from another. Microseconds since the Unix epoch.
     pub started_unix_us: i64,
@@ -44,7 +44,7 @@ impl ServerState {
 /// A follower, as its upstream sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplicationPeer {
-    /// What the follower calls itself.
+    /// The follower's application name.
     pub application_name: String,
     /// The walsender's process id.
     pub pid: i32,
@@ -80,7 +80,7 @@ pub struct ReplicationSlot {
     pub wal_status: Option<String>,
 }
 
-/// Where the server stands.
+/// Reads the server's recovery state and WAL positions.
 ///
 /// # Errors
 /// [`EngineError::Sql`], [`EngineError::Unexpected`].
@@ -188,8 +188,7 @@ pub(crate) async fn bytes_held_by_users_slots(client: &Client) -> Result<u64, En
     Ok(get::<i64>(&rows[0], 0)?.unsigned_abs())
 }
 
-/// Makes a physical slot that keeps the log from this moment on; does nothing when it is there and
-/// good.
+/// Creates a physical slot that reserves WAL immediately. Does nothing if a usable one exists.
 ///
 /// # Errors
 /// [`EngineError::Sql`].

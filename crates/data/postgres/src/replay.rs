@@ -1,4 +1,4 @@
-//! Bringing a copy to a moment by the write-ahead log that was archived after it.
+//! PITR: replays archived WAL onto a base backup.
 
 use std::fs;
 use std::io;
@@ -24,7 +24,7 @@ const REPLAY_MAX: Duration = Duration::from_secs(24 * 3_600);
 const STOP_MAX: Duration = Duration::from_secs(600);
 
 impl RunningPostgres {
-    /// Waits until the server answers, be it that nobody may come in yet: before that a signal would end it.
+    /// Waits until the server responds, even if it still rejects logins. A signal before that would kill it.
     async fn wait_listening(&self) -> Result<(), EngineError> {
         loop {
             match self.admin.connect_somewhere(Commits::Local).await {
@@ -40,8 +40,8 @@ impl RunningPostgres {
 }
 
 impl PostgresServer {
-    /// Brings a copy, into whose log archived parts were laid, to the state of a moment: it has every transaction of then and
-    /// none that came later. Without a moment it gets all of the log. `control` is the copy's. No server runs on it before or afterwards.
+    /// Replays the WAL restored into a copy up to a point in time, or else to its end. The result has every transaction up to
+    /// that time and no later one. `control` is the copy's. No server runs on it before or afterwards.
     ///
     /// # Errors
     /// As [`PostgresServer::launch`] and [`RunningPostgres::promote`]; [`EngineError::ExitedEarly`] with the server's
@@ -56,7 +56,8 @@ impl PostgresServer {
         self.recover(config, survey.await?, to).await
     }
 
-    /// As [`PostgresServer::replay`], to the moment of checksums. They are marked as uncertain if the log has no such place.
+    /// As [`PostgresServer::replay`], up to the snapshot at which checksums were taken. They are marked as uncertain if the log
+    /// has no such position.
     ///
     /// # Errors
     /// As [`PostgresServer::replay`].
@@ -103,7 +104,7 @@ impl PostgresServer {
         raise_to(&mut config.parameters, &survey.limits);
         let target = match survey.last {
             Some(last) => Some(("recovery_target_lsn", last.to_string())),
-            // The server then says why the log does not reach the moment.
+            // The server then says why the log does not reach the target time.
             None => to.map(|to| ("recovery_target_time", timestamp(to))),
         };
         if let Some(target) = target {
@@ -155,7 +156,7 @@ fn backup_start(label: &str) -> Option<WalPosition> {
     rest.split_whitespace().next()?.parse().ok()
 }
 
-/// A moment as the server's configuration takes it.
+/// Formats a timestamp for the server's configuration.
 fn timestamp(moment: UnixMillis) -> String {
     let text = moment.to_iso8601().replace('T', " ");
     format!("{}+00", text.trim_end_matches('Z'))

@@ -1,9 +1,9 @@
 //! The roles and functions that every instance has, as RDS has them.
 //!
-//! The master user is no superuser. What it is in RDS it is here as far as PostgreSQL allows.
-//! Before PostgreSQL 16 `CREATEROLE` may grant every role that is no superuser, so also the predefined roles that run programs
-//! and read files. There these roles, and the replication role, are marked superuser, which is what keeps `CREATEROLE` from
-//! handing them out; none of the first has a login, the last comes with a certificate only.
+//! The master user is no superuser. It has the same privileges as in RDS, as far as PostgreSQL allows. Before PostgreSQL 16
+//! `CREATEROLE` may grant every role that is no superuser, so also the predefined roles that run programs and read files. There
+//! these roles, and the replication role, are marked superuser, which is what keeps `CREATEROLE` from handing them out; none of
+//! the first has a login, the last comes with a certificate only.
 //!
 //! All of it can be run again at any time.
 
@@ -17,7 +17,7 @@ use crate::running::RunningPostgres;
 use crate::upkeep::keep_up;
 use crate::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE};
 
-/// What an instance's first roles and database are.
+/// An instance's initial roles and database.
 #[derive(Debug, Clone)]
 pub struct Bootstrap {
     /// The server's version.
@@ -28,11 +28,11 @@ pub struct Bootstrap {
     pub master_verifier: String,
     /// The first database, owned by the master user; `None` when none was asked for.
     pub database: Option<String>,
-    /// What every database is given, as the administrator: SQL that can be run again at any time.
+    /// Idempotent SQL that the administrator runs in every database.
     pub in_each_database: &'static str,
 }
 
-/// What a rewind reads at its source (PostgreSQL's manual, `pg_rewind`, \"Notes\").
+/// The functions that a rewind calls on its source (PostgreSQL's manual, `pg_rewind`, \"Notes\").
 const REWIND_FUNCTIONS: [&str; 4] = [
     "pg_ls_dir(text, boolean, boolean)",
     "pg_stat_file(text, boolean)",
@@ -47,7 +47,7 @@ const OUTWARD_ROLES: &str =
 /// Makes the roles, the functions and the first database of a server that takes writes.
 ///
 /// # Errors
-/// [`EngineError::Sql`]; [`EngineError::Parameter`] when the verifier is none.
+/// [`EngineError::Sql`]; [`EngineError::Parameter`] when the verifier is invalid.
 pub async fn bootstrap(server: &RunningPostgres, want: &Bootstrap) -> Result<(), EngineError> {
     check_verifier(&want.master_verifier)?;
     let connect = |database: &'static str| async move {
@@ -131,11 +131,11 @@ fn master_role(name: &str, verifier: &str) -> String {
     )
 }
 
-/// Sets the master user's password. As in RDS this gives back, too, what was taken from the user. Waits for the
-/// synchronous standby, as any commit.
+/// Sets the master user's password. As in RDS this also restores the user's revoked privileges. Waits for the synchronous
+/// standby, as any commit.
 ///
 /// # Errors
-/// [`EngineError::Parameter`] when the verifier is none, [`EngineError::Sql`].
+/// [`EngineError::Parameter`] when the verifier is invalid, [`EngineError::Sql`].
 pub async fn set_master_password(
     server: &RunningPostgres,
     master_user: &str,

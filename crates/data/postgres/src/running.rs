@@ -22,7 +22,7 @@ use crate::error::sql_error;
 use crate::modules::Modules;
 use crate::probe::{ask, get, pending_restart};
 
-/// The pause between two looks at a server grows from the first to the second.
+/// Bounds of the backoff between readiness polls.
 const POLL_PAUSE_MIN: Duration = Duration::from_millis(10);
 const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
 
@@ -210,7 +210,7 @@ impl RunningPostgres {
         Ok(known.1.clone())
     }
 
-    /// The reload itself. Does not wait: the server reads the files a moment later.
+    /// The reload itself. Does not wait: the server reads the files asynchronously.
     pub(crate) fn apply(
         &self,
         held: &mut MutexGuard<'_, PostgresConfig>,

@@ -16,14 +16,14 @@ use crate::modules::Modules;
 use crate::running::{Launched, RunningPostgres};
 use crate::{locales, logical_slots};
 
-/// What every member of a node is run with.
+/// The installation, account and guard that all PostgreSQL members of a node share.
 #[derive(Debug, Clone)]
 pub struct PostgresHost {
     /// The programs.
     pub install: PostgresInstall,
-    /// Whom the programs run as.
+    /// The OS account that the programs run as.
     pub account: EngineAccount,
-    /// What stands between the node and the programs.
+    /// The guard that supervises the programs.
     pub guard: GuardProgram,
     /// Where the node keeps the modules that it builds for servers. The account must be able to
     /// reach it, and not to write to it.
@@ -31,7 +31,8 @@ pub struct PostgresHost {
 }
 
 impl PostgresHost {
-    /// What the programs see: of the host the member's folder, its socket's, the modules, and the folders in `also`.
+    /// The programs' view of the file system, which includes the member's folder, its socket's, the modules, and the folders in
+    /// `also`.
     pub(crate) fn view(&self, paths: &MemberPaths, also: &[&Path]) -> MountView {
         let [folder, socket] = paths.folder().shown();
         self.install
@@ -63,7 +64,7 @@ impl PostgresServer {
         &self.paths
     }
 
-    /// Whom the server runs as.
+    /// The OS account that the server runs as.
     pub(crate) fn account(&self) -> &EngineAccount {
         &self.host.account
     }

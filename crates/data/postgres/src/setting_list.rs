@@ -49,7 +49,7 @@ fn read(row: &Row) -> Result<SettingInfo, tokio_postgres::Error> {
 }
 
 impl RunningPostgres {
-    /// How far the server has taken its settings.
+    /// Reports which settings are pending a restart, refused, or without effect.
     ///
     /// # Errors
     /// [`EngineError::Sql`].
@@ -64,7 +64,8 @@ impl RunningPostgres {
         })
     }
 
-    /// Whether a follower runs with less of something than these floors ask. Its file may have more, for the next start.
+    /// Whether any of a follower's running settings is below these minimums. Its configuration file may have higher values for
+    /// the next start.
     ///
     /// # Errors
     /// [`EngineError::Sql`].

@@ -39,7 +39,7 @@ pub async fn log_to_replay(primary: &Upstream, within: Duration) -> Result<u64, 
 }
 
 impl RunningPostgres {
-    /// Waits until this standby has replayed all that its primary has written at the moment.
+    /// Waits until this standby has replayed all that its primary has written so far.
     ///
     /// # Errors
     /// [`EngineError::Sql`]; [`EngineError::Timeout`] after `within`.

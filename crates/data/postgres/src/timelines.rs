@@ -1,4 +1,4 @@
-//! Which files a stretch of the write-ahead log lies in, over promotions. Pure.
+//! Maps a WAL range to its segment files, across timelines. Pure.
 
 use quorate_engines::{TimelineId, WalPlace, WalPosition};
 
@@ -37,7 +37,7 @@ impl Ancestry {
         Some(Ancestry(known))
     }
 
-    /// The history without its newest timeline, and the place where that one left it.
+    /// The history without its newest timeline, and the position where that one left it.
     pub(crate) fn parent(mut self) -> Option<(Ancestry, WalPlace)> {
         let (_, position) = self.0.pop()?;
         let (timeline, _) = *self.0.last()?;
@@ -65,8 +65,8 @@ impl Ancestry {
         )
     }
 
-    /// The files' parts from `after` to `end`, and up to where they reach: at most so many bytes. What the files of another
-    /// timeline have begins with their segment. None when the history has never been at `after`.
+    /// The files' parts from `after` to `end`, and up to where they reach: at most so many bytes. Parts on another timeline start
+    /// at the beginning of their segment. None when the history has never been at `after`.
     pub(crate) fn parts(
         &self,
         segment_bytes: u64,

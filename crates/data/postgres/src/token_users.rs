@@ -1,8 +1,9 @@
-//! Who comes in with a token, and who keeps a password: members of `rds_iam`, and those that only administer one.
+//! Decides which users log in with a token (members of `rds_iam`), and which keep a password (those that only administer a
+//! member).
 //!
-//! From PostgreSQL 16 on whoever makes a role becomes its member, without its rights. A rule for the members of `rds_iam` then
-//! also holds for the master user, as soon as that has given the role to a user that it made. Such users have rules of their own
-//! above that one. They are looked for again and again, as any statement about roles may change who they are.
+//! From PostgreSQL 16 on whoever makes a role becomes its member, without its privileges. A rule for the members of `rds_iam`
+//! then also holds for the master user, as soon as that has given the role to a user that it made. Such users have rules of their
+//! own above that one. They are polled, as any statement about roles may change who they are.
 
 use std::collections::BTreeSet;
 
@@ -14,8 +15,8 @@ use crate::TOKEN_ROLE;
 use crate::error::sql_error;
 use crate::running::RunningPostgres;
 
-/// The lines of `pg_hba.conf`. Members come in by nothing but a token, and over TLS alone, as the server has them send it as it
-/// is. `method` is how passwords are asked for.
+/// The lines of `pg_hba.conf`. Members of the token role log in only with a token, and only over TLS, because it is sent in clear
+/// text. `method` is how passwords are asked for.
 pub(crate) fn token_rules(logins: &TokenLogins, force_ssl: bool, method: &str) -> Vec<String> {
     let refused = format!("host    all         +{TOKEN_ROLE}  all reject");
     match logins {
@@ -54,8 +55,9 @@ fn can_be_named(user: &str) -> bool {
     !user.starts_with('/') && !user.contains(['\n', '\r'])
 }
 
-/// Has the server let those users keep their passwords that are members of `rds_iam` without its rights. A user that has a rule keeps
-/// it until it gets those rights: the master user's is there before it grants the role, so that none of its logins is refused.
+/// Has the server let those users keep their passwords that are members of `rds_iam` without its privileges. A user that has a
+/// rule keeps it until it gets those privileges: the master user's is there before it grants the role, so that none of its logins
+/// is refused.
 ///
 /// # Errors
 /// [`EngineError::Sql`]; those of [`RunningPostgres::reload`].

@@ -25,7 +25,7 @@ use crate::{ADMIN_ROLE, locales, logical_slots};
 /// Locales for the data, the wished-for first. The first one is ours (`locales`); the others sort by byte. So members on
 /// hosts with different C libraries agree on the order in their indexes.
 const LOCALES: [&str; 3] = ["en_US.UTF-8", "C.UTF-8", "C"];
-/// What `pg_basebackup` is always told.
+/// The options that `pg_basebackup` always gets.
 const COPY: [&str; 3] = ["--checkpoint=fast", "--no-password", "--no-manifest"];
 /// How long reading a control file may take.
 const CONTROLDATA_WAIT: Duration = Duration::from_secs(30);
@@ -35,7 +35,7 @@ const CONTROLDATA_WAIT: Duration = Duration::from_secs(30);
 pub enum RewindOutcome {
     /// The folder can follow the source.
     Rewound,
-    /// It could before: its history is the source's.
+    /// No rewind was needed: the folder has not diverged from the source.
     NotNeeded,
     /// It cannot be rewound, and may be damaged: copy it afresh.
     Impossible(String),
@@ -72,7 +72,7 @@ impl PostgresTools {
         self
     }
 
-    /// Makes an empty database with checksums, in UTF-8; whole or not at all.
+    /// Makes an empty database with checksums, in UTF-8; atomically.
     ///
     /// # Errors
     /// [`EngineError::DataUnusable`] when there is one, [`EngineError::Tool`],
@@ -162,8 +162,8 @@ impl PostgresTools {
         Err(last.expect("there is a locale to try"))
     }
 
-    /// Copies the upstream's data, with the log that the copy needs; whole or not at all. Goes through the upstream's slot,
-    /// which must exist, where one is named.
+    /// Copies the upstream's data, with the log that the copy needs; atomically. Goes through the upstream's slot, which must
+    /// exist, where one is named.
     ///
     /// # Errors
     /// [`EngineError::DataUnusable`] when there is data, [`EngineError::Tool`],
@@ -290,8 +290,7 @@ impl PostgresTools {
         }
     }
 
-    /// Has the server's program load a library and nothing else. There must be data, on which no
-    /// server may run: it is only looked at.
+    /// Has the server's program load a library and nothing else. There must be data, on which no server may run: it is only read.
     ///
     /// # Errors
     /// [`EngineError::Tool`] with the reason why it cannot be loaded.
@@ -353,7 +352,7 @@ impl PostgresTools {
         ControlData::parse(&String::from_utf8_lossy(&said.stdout))
     }
 
-    /// Clears the place where a new folder grows.
+    /// Clears the staging folder for a new data folder.
     fn make_way(&self) -> Result<(), EngineError> {
         if self.paths.data_state() != DataState::Missing {
             return Err(EngineError::DataUnusable {
@@ -367,7 +366,7 @@ impl PostgresTools {
         )))
     }
 
-    /// A finished folder takes its name. The tools have synced what is in it.
+    /// Renames the finished staging folder to the data folder. The tools have synced what is in it.
     fn take_over(&self) -> Result<(), EngineError> {
         let from = self.paths.copying();
         let to = self.paths.data();

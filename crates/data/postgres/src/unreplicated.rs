@@ -1,4 +1,4 @@
-//! What a server keeps outside its log, so that a standby lacks it or may be behind with it.
+//! State that a server keeps outside its WAL, and that a standby therefore lacks or has stale.
 
 use std::fs;
 use std::io;
@@ -11,7 +11,7 @@ use crate::running::RunningPostgres;
 
 const DOING: &str = "look for what the standby lacks";
 
-/// What could be lost if the standby took over, in words; none if nothing could.
+/// Describes the state that a promotion of the standby could lose; none if there is none.
 ///
 /// # Errors
 /// [`EngineError::Sql`], [`EngineError::Io`].

@@ -1,4 +1,4 @@
-//! What this version gives a server and every database of it, or takes away, each time that the server begins to take writes.
+//! Migrations of roles and objects in a server and its databases, run each time that it starts to accept writes.
 //!
 //! Users dump databases with all that is in them, so nothing of this program's may be there that `pg_dump` would write down.
 //! Which version of this was carried out, and with which C library, is a comment on the administrator's database: it
@@ -50,8 +50,8 @@ const SETTINGS: [&str; 30] = [
     "track_io_timing",
 ];
 
-/// Whoever may cancel a backend may make a commit visible that its standby does not have (see `cancel`) where a server has no
-/// module that guards commits. There it is taken from everyone, and dumps tell so.
+/// Without the module that guards commits, cancelling a backend can expose a commit that the standby lacks (see `cancel`). Such a
+/// server revokes that privilege from everyone, which shows in dumps.
 const CANCELS_NEED_NO_GUARD: &str = "
     UPDATE pg_catalog.pg_proc SET proacl = NULL
      WHERE oid = 'pg_catalog.pg_cancel_backend(integer)'::regprocedure AND proacl IS NOT NULL;
@@ -63,7 +63,7 @@ const CANCELS_ARE_FORBIDDEN: &str = "
 /// The master user's module runs the same for a new extension.
 const FUNCTION_PRIVILEGES: &str = include_str!("../module/function_privileges.sql");
 
-/// What earlier versions made in every database. A schema of that name that is a user's stays.
+/// SQL that drops the objects that earlier versions created in every database. A schema of that name that is a user's stays.
 fn without_old_tools() -> String {
     format!(
         "DO $do$ BEGIN
@@ -75,8 +75,8 @@ fn without_old_tools() -> String {
     )
 }
 
-/// Brings a server that takes writes to what this version wants. `in_each_database` is SQL of the caller's that belongs to it.
-/// A database that cannot be changed is told of in the log, and tried again at the next start.
+/// Brings a server that takes writes to what this version wants. `in_each_database` is SQL of the caller's that belongs to it. A
+/// database that cannot be changed is logged, and tried again at the next start.
 ///
 /// # Errors
 /// [`EngineError::Sql`] when the server does not answer the administrator.
@@ -130,7 +130,7 @@ pub async fn keep_up(server: &RunningPostgres, in_each_database: &str) -> Result
     if said_version(&admin).await?.as_deref() == Some(version.as_str()) {
         return Ok(());
     }
-    // The second one has the module for the master user look at who is a member.
+    // The second statement makes the master user's module check role membership.
     run(&admin, "grant settings", &grants).await?;
     // One whose removal was cut short can be dropped and nothing else.
     const DATABASES: &str =

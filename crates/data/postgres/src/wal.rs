@@ -17,7 +17,7 @@ use crate::timelines::Ancestry;
 const PAGE_BYTES: u64 = 8_192;
 const LONG_HEADER_BYTES: u64 = 40;
 const RECORD_HEADER_BYTES: usize = 24;
-/// So much of a record's start has all that is read of it.
+/// The number of leading bytes of a record that are parsed.
 const HEAD_BYTES: usize = 64;
 /// In a page's header: it goes on with a record; it is the long one of a segment's first page.
 const CONTINUES: u64 = 1;
@@ -44,7 +44,7 @@ const LIMITS: [&str; 5] = [
 /// PostgreSQL counts microseconds from the year 2000.
 const YEAR_2000_MS: u64 = 946_684_800_000;
 
-/// Where the copy that a log is replayed on begins.
+/// The WAL positions at which a base backup begins.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Backup {
     /// Its first record.
@@ -53,13 +53,13 @@ pub(crate) struct Backup {
     pub(crate) consistent_at: WalPosition,
 }
 
-/// What a log holds, up to a moment.
+/// The result of scanning the WAL up to a restore's target time.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Survey {
-    /// The last record to replay. None unless a transaction ends after the moment.
+    /// The last record to replay. None unless a transaction ends after the target time.
     ///
-    /// A server that is given the moment itself goes on to just before that transaction's commit. By then a `DROP DATABASE` has
-    /// removed its files.
+    /// A server that is given the target time itself goes on to just before that transaction's commit. By then a `DROP DATABASE`
+    /// has removed its files.
     pub(crate) last: Option<WalPosition>,
     /// The highest limits that the source ran with: a server with lower ones stops replaying there.
     pub(crate) limits: BTreeMap<String, u64>,
@@ -222,7 +222,7 @@ impl<'a> Wal<'a> {
             at: WalPosition(0),
             head: Vec::with_capacity(HEAD_BYTES),
         };
-        // Of the record's bytes; none before its start.
+        // The record's remaining bytes; none before its start.
         let mut left: Option<usize> = None;
         while left != Some(0) {
             let start = *at - *at % PAGE_BYTES;

@@ -1,4 +1,4 @@
-//! Ending what clients write, where they are to read only.
+//! Ends clients' write transactions when a server becomes read-only.
 //!
 //! `default_transaction_read_only` holds for transactions that begin after the server has read it. Those that write already go on
 //! until they are ended.
@@ -9,7 +9,7 @@ use tokio_postgres::Client;
 use crate::probe::{ask, get};
 use crate::{ADMIN_ROLE, REPLICATION_ROLE};
 
-/// The server's time, in its own words.
+/// The server's current time, as text in its own format.
 ///
 /// # Errors
 /// [`EngineError::Sql`].

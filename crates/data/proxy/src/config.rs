@@ -38,7 +38,7 @@ pub struct Config {
     pub idle_server_timeout: Duration,
     /// The part of a server's `max_connections` that may be open, from 0 to 1.
     pub connections_share: f64,
-    /// The part that may stay idle.
+    /// The fraction of a server's connection limit that may stay idle.
     pub idle_share: f64,
     /// SQL that begins each session.
     pub init_query: String,

@@ -23,7 +23,7 @@ pub enum PasswordMethod {
 pub struct Account {
     /// The password at the servers.
     pub password: String,
-    /// For clients.
+    /// The authentication method for clients.
     pub method: PasswordMethod,
 }
 

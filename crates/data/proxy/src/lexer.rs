@@ -1,4 +1,4 @@
-//! Splits SQL into tokens, in one pass and without allocation. Any bytes are accepted: the server judges the syntax.
+//! Splits SQL into tokens, in one pass and without allocation. Any bytes are accepted: the server validates the syntax.
 
 use crate::config::Protocol;
 

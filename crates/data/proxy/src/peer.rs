@@ -153,7 +153,7 @@ impl Peer {
         poll_fn(|context| self.poll_flush(context)).await
     }
 
-    /// For a client, which may have stopped reading.
+    /// Flushes the output with a timeout, because a client may have stopped reading.
     pub(crate) async fn flush_within(&mut self, limit: Duration) -> Result<()> {
         Ok(timeout(limit, self.flush())
             .await

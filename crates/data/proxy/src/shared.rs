@@ -14,9 +14,9 @@ use crate::peer::Peer;
 use crate::pool::{Lease, Login, Pool, Pooled, Standing};
 use crate::registry::{Client, Registry};
 
-/// For a client's login, and for the proxy's own at a server.
+/// Timeout for a client's login, and for the proxy's own at a server.
 pub(crate) const LOGIN_WITHIN: Duration = Duration::from_secs(30);
-/// A secret and its database do not change at the same moment.
+/// Grace period for a password rotation: a secret and its database do not change at the same time.
 const ROTATION_WITHIN: Duration = Duration::from_secs(3);
 const RETRY_AWAY: Duration = Duration::from_millis(25);
 const RETRY_REFUSED: Duration = Duration::from_millis(250);
@@ -195,7 +195,8 @@ impl<S: Server> Shared<S> {
         }
     }
 
-    /// Connects a lease. After a passing failure it pauses with the lease held, which bounds the rate of all clients' attempts.
+    /// Connects a lease. After a transient failure it backs off with the lease held, which bounds the rate of all clients'
+    /// attempts.
     async fn fill(&self, lease: &mut Lease<S>, first_refusal: &mut Option<Instant>) -> Result<()> {
         let address = lease.server.address;
         let login = lease.login.clone();

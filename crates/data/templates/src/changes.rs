@@ -16,9 +16,9 @@ use crate::value::differing;
 pub struct Deployed {
     /// Its type's name.
     pub kind: String,
-    /// Evaluated, but for dynamic references.
+    /// The properties, evaluated except for dynamic references.
     pub properties: Value,
-    /// With the value of `Ref`.
+    /// The resource's attributes, including the value of `Ref`.
     pub attributes: Attributes,
     /// `DeletionPolicy`.
     pub on_delete: RemovalPolicy,
@@ -60,7 +60,7 @@ pub struct Change {
 }
 
 impl Change {
-    /// The worst of its properties.
+    /// The most severe replacement that any changed property requires.
     #[must_use]
     pub fn replacement(&self) -> Replacement {
         self.properties

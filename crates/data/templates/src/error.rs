@@ -5,7 +5,7 @@
 #[error("{0:.2000}")]
 pub struct TemplateError(pub String);
 
-/// With a [`TemplateError`].
+/// A result whose error is a [`TemplateError`].
 pub type Result<T> = std::result::Result<T, TemplateError>;
 
 impl TemplateError {

@@ -10,9 +10,9 @@ use crate::value::{depth, fields, items, text, weight};
 
 /// As at AWS.
 pub const TEMPLATE_BYTES_MAX: usize = 1 << 20;
-/// The catalog reads 128 levels.
+/// Maximum nesting depth of a template. The catalog can parse 128 levels.
 pub(crate) const DEPTH_MAX: usize = 64;
-/// Of a document in memory, after aliases and transforms.
+/// Maximum size of a document in memory, after aliases and transforms.
 pub(crate) const WEIGHT_MAX: usize = 4 << 20;
 
 /// A document, with short tags in their long form. Errors name their line.

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-/// Empty for null, and JSON for a list or an object.
+/// A value as text: empty for null, and JSON for a list or an object.
 #[must_use]
 pub fn text(value: &Value) -> String {
     match value {

@@ -10,10 +10,10 @@ use std::collections::BTreeMap;
 
 use crate::error::FsError;
 
-/// How many free runs are looked at before pages are taken from the end.
+/// How many free runs are examined before pages are taken from the end.
 const TRIES_MAX: usize = 64;
 
-/// Pages in a row.
+/// A contiguous range of pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Run {
     pub(crate) start: u64,

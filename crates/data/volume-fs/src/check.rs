@@ -1,4 +1,4 @@
-//! Looks for damage: what memory, the rows and the free pages say must agree.
+//! Consistency check: the in-memory state, the metadata rows and the free pages must agree.
 
 use quorate_volume::protocol::PageId;
 
@@ -17,7 +17,7 @@ impl FileSystem {
     /// that are not zeros. Nothing else can be done meanwhile.
     ///
     /// # Errors
-    /// What is wrong, or that pages cannot be read.
+    /// The inconsistency found, or a failure to read pages.
     pub fn check(&self) -> Result<(), FsError> {
         let mut state = self.shared.lock();
         for ino in state.ready.keys().copied().collect::<Vec<_>>() {
@@ -63,7 +63,7 @@ fn compare(memory: &State, stored: &State) -> Result<(), FsError> {
     Ok(())
 }
 
-/// Whether two are the same, save what is not stored.
+/// Whether two inodes are equal in all stored fields.
 fn same(inode: &Inode, stored: &Inode) -> bool {
     let entries = |inode: &Inode| {
         let folder = inode.folder.as_ref()?;

@@ -41,7 +41,7 @@ pub enum FsError {
     /// EROFS.
     #[error("the file system is read-only")]
     ReadOnly,
-    /// EIO: the pages cannot be had or written any more.
+    /// EIO: the pages cannot be read or written any more.
     #[error(transparent)]
     Pages(PagesError),
     /// EIO: what the pages hold is no file system, or a damaged one.

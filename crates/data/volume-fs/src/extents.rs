@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::allocate::Run;
 use crate::rows::RowId;
 
-/// Blocks in a row that lie in pages in a row.
+/// Consecutive blocks stored in consecutive pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Extent {
     pub(crate) page: u64,

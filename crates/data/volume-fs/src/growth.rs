@@ -1,7 +1,7 @@
-//! How many pages are kept ready for a growing file.
+//! How many pages are preallocated for a growing file.
 //!
-//! Files that grow in turn get one extent for each such run, and a mount holds all extents in memory. So the runs grow with
-//! the volume. Ready pages take numbers, but no room on any disk.
+//! Files that grow in turn get one extent for each such run, and a mount holds all extents in memory. So the runs grow with the
+//! volume. Preallocated pages take numbers, but no space on any disk.
 
 use crate::state::State;
 
@@ -17,7 +17,7 @@ const READY_SHARE: u64 = 8;
 const BOUNDARY_BYTES: u64 = 1 << 30;
 
 impl State {
-    /// For a file that has `pages` pages, and is about to end at block `end`.
+    /// The number of pages to preallocate for a file that has `pages` pages, and is about to end at block `end`.
     pub(crate) fn pages_ahead(&self, pages: u64, end: u64) -> u64 {
         let mut ahead = (pages / SHORT_SHARE).min(SHORT_PAGES_MAX);
         if self.ready_pages < self.used() / READY_SHARE {

@@ -3,9 +3,10 @@
 //! One `write()` may arrive in pieces. A piece that begins at a page's beginning and ends inside a page opens a hold on its file: what is
 //! written from then on is no consistency point, until the rest is there, or it is known that none will come.
 //!
-//! What shows that none will come: the writing thread does something else than reading (a write may make it read, when its source is mapped
-//! memory); another thread does what needs the kernel's lock of the inode all the time (a write, a truncation, a sync); [`HOLD_MS_MAX`] have
-//! passed. A read, `stat` or `close` by another thread shows nothing: they go on beside a write.
+//! No further piece will come if one of these happens: the writing thread does something else than reading (a write may make it
+//! read, when its source is mapped memory); another thread does what needs the kernel's lock of the inode all the time (a write,
+//! a truncation, a sync); [`HOLD_MS_MAX`] have passed. A read, `stat` or `close` by another thread shows nothing: they go on
+//! beside a write.
 //!
 //! Holds may overlap without end. So that syncs go on, a hold opens only while the chain of those that are open is younger than
 //! [`CHAIN_MS_MAX`]; otherwise the write waits until none is open.
@@ -26,7 +27,7 @@ struct Hold {
     ends: Instant,
 }
 
-/// The holds that are open.
+/// The open holds: partly received writes, which delay consistency points.
 #[derive(Debug, Default)]
 pub(crate) struct Holds {
     open: HashMap<u64, Hold>,

@@ -1,4 +1,4 @@
-//! What is known of a file, a folder, a link while the volume is mounted.
+//! The in-memory inode of a file, folder or link.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -27,7 +27,7 @@ impl Ino {
     pub const ROOT: Ino = Ino(ROOT);
 }
 
-/// What `stat` tells.
+/// A file's attributes, as `stat` reports them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Attributes {
     /// Its number.
@@ -63,13 +63,13 @@ pub(crate) struct Inode {
     pub(crate) row: RowId,
     pub(crate) stored: [u8; INODE_BYTES],
     pub(crate) extents: Extents,
-    /// Of a folder alone.
+    /// The folder's entries; none for other inodes.
     pub(crate) folder: Option<Folder>,
     /// Entries that name it.
     pub(crate) links: u32,
-    /// How often it was handed to the kernel, which has not forgotten it.
+    /// The kernel's lookup count.
     pub(crate) lookups: u64,
-    /// Where the log stood after the last unit that changed it.
+    /// The LSN after the last unit of writes that changed this inode.
     pub(crate) last: Lsn,
     /// Counts the times when it lost pages.
     pub(crate) pages_lost: u64,

@@ -30,7 +30,7 @@ fn record(ino: u64, block: u64, page: u64, len: u64) -> ExtentRow {
 }
 
 impl State {
-    /// Gives pages to all blocks of `from..to` that have none; says which ones, in their order.
+    /// Allocates pages for all unmapped blocks of `from..to`, and returns those blocks in order.
     pub(crate) fn map_holes(
         &mut self,
         unit: &mut Unit,

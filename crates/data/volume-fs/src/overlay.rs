@@ -62,7 +62,7 @@ impl Base {
 }
 
 impl Overlay {
-    /// An overlay without changes. The file is emptied, or made; it takes room as pages are changed.
+    /// An overlay without changes. The file is emptied, or made; it takes space as pages are changed.
     ///
     /// # Errors
     /// When the file cannot be made.
@@ -94,7 +94,7 @@ impl Overlay {
         self.layers.write().expect("no write panics half done")
     }
 
-    /// Gives the disk back the room of pages that were dropped.
+    /// Frees the disk space of dropped pages.
     pub(crate) fn shrink(&self) -> Result<(), PagesError> {
         let mut next = Some(0);
         while let Some(from) = next {

@@ -128,7 +128,7 @@ impl OwnPages {
         self.recent.remove(at).map(|(_, bytes)| bytes)
     }
 
-    /// A page that cannot be written stays in memory.
+    /// Evicts buffered pages to the file. A page that cannot be written stays in memory.
     fn make_space(&mut self) -> Result<(), PagesError> {
         if self.recent.len() == RECENT_PAGES_MAX {
             let (place, bytes) = self.recent[0].clone();

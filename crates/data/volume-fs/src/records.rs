@@ -1,4 +1,4 @@
-//! What is written in rows: inodes, extents and entries of folders. All numbers are little-endian.
+//! The formats of metadata rows: inodes, extents and entries of folders. All numbers are little-endian.
 
 use crate::error::FsError;
 

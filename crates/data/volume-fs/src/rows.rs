@@ -15,10 +15,10 @@ use crate::error::FsError;
 pub(crate) const SLOT_BYTES: usize = 32;
 const PAYLOAD_BYTES: usize = SLOT_BYTES - 1;
 const MORE: u8 = 0xff;
-/// How many pages with room are looked at before the heap grows.
+/// Maximum pages with free space to try before the heap grows.
 const TRIES_MAX: usize = 32;
 
-/// What a row is about.
+/// The kind of a metadata row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum Tag {

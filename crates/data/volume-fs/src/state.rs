@@ -20,7 +20,7 @@ use crate::unit::{Name, Unit};
 /// How many pages the metadata heap grows by at least and at most.
 const GROWTH_MIN: u64 = 8;
 const GROWTH_MAX: u64 = 1024;
-/// Pages that data may not take: room for the rows of operations that free pages.
+/// Pages that data may not take: space for the rows of operations that free pages.
 pub(crate) const SPARE_PAGES: u64 = 16;
 
 #[derive(Debug)]
@@ -31,7 +31,7 @@ pub(crate) struct State {
     /// Where the metadata pages lie.
     pub(crate) runs: Vec<Run>,
     pub(crate) space: Allocator,
-    /// Pages kept for files that grow: taken here, free on the volume.
+    /// Pages preallocated for growing files. They are reserved in memory only.
     pub(crate) ready: BTreeMap<u64, Run>,
     pub(crate) ready_pages: u64,
     pub(crate) next_ino: u64,
@@ -223,7 +223,7 @@ impl State {
         }
     }
 
-    /// Takes a name out of its folder. What it named may have no name afterwards: see [`State::unlinked`].
+    /// Takes a name out of its folder. The inode may have no name afterwards: see [`State::unlinked`].
     pub(crate) fn remove_entry(&mut self, unit: &mut Unit, parent: u64, name: &[u8]) -> Entry {
         let is_folder = |state: &State, ino| state.inodes[&ino].folder.is_some();
         let ino = self.inodes[&parent]

@@ -17,7 +17,7 @@ const VERSION: u32 = 1;
 const RUNS_AT: usize = 64;
 const RUN_BYTES: usize = 16;
 
-/// How many runs of metadata pages the superblock has room for.
+/// How many runs of metadata pages the superblock can hold.
 pub(crate) fn runs_max(page_bytes: usize) -> usize {
     (page_bytes - RUNS_AT) / RUN_BYTES
 }

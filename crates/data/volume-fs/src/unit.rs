@@ -1,4 +1,4 @@
-//! What one operation writes: data and metadata, added to the log together.
+//! A unit: the data and metadata writes of one operation, added to the log atomically.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What operations cost on the volume: page writes, and bytes in them.
+//! The cost of operations on the volume, in page writes and bytes.
 
 #![allow(clippy::unwrap_used)]
 

@@ -301,7 +301,7 @@ impl World {
         }
     }
 
-    /// The volume has no room for an operation: nothing has changed.
+    /// The volume has no space for an operation: nothing has changed.
     fn refused(&mut self) {
         let full = quorate_volume::PagesError::NoSpace("a test".to_owned());
         self.pages.refuse(Some(full));
@@ -330,7 +330,7 @@ impl World {
         self.model.assert_is(&self.fs);
     }
 
-    /// What is there after a crash, and what should be.
+    /// Returns the pages after a crash, and the expected model.
     fn crash(&mut self) -> (MemoryPages, Model) {
         let points = self.pages.crash_points(self.pages.synced());
         // Before the first unit there is no file system.

@@ -1,4 +1,4 @@
-//! What programs may expect of files, folders and links, through the kernel.
+//! POSIX behaviour of files, folders and links, tested through the kernel.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 

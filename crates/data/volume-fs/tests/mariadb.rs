@@ -54,7 +54,7 @@ fn number(name: &str, otherwise: u64) -> u64 {
     given.map_or(otherwise, |given| given.parse().expect("a number"))
 }
 
-/// One of the two, with what it has words of its own for.
+/// MySQL or MariaDB, with its flavour-specific commands.
 #[derive(Clone, Copy)]
 struct Program {
     server: &'static str,
@@ -293,7 +293,7 @@ fn crash_under_load(program: Program) {
         };
         let acknowledged = count(&engine);
         place.file_system().sync_all().unwrap();
-        // A crash at any moment from here on.
+        // A crash at any time from here on.
         let synced = place.pages.synced();
         let work = format!("call work({seconds})");
         let writers: Vec<Child> = (0..WRITERS)

@@ -63,7 +63,7 @@ fn crashes(page_bytes: usize, settings: &[&str]) {
         let data = data_folder(&place);
         let engine = Engine::start(&data, place.folder(), settings);
         let acknowledged = engine.sql("select count(*) from pgbench_history");
-        // A crash at any moment from here on.
+        // A crash at any time from here on.
         let synced = place.pages.synced();
         let mut bench = engine.client("pgbench");
         bench.args(["-n", "-c", "8", "-j", "2", "-T", &seconds]);

@@ -5,7 +5,8 @@
 //! nothing: reading ahead is paid with **credit**, which is earned by pages that were read ahead and then asked for, and by
 //! each page that was missing. So what is read ahead in vain is, in the long run, at most one page for each that was missing.
 //!
-//! Invariant: one call at a time is under way for a chunk. Who misses another page of it waits, and looks again.
+//! Invariant: each chunk has at most one RPC in flight. A reader that misses another page of it waits, and checks the cache
+//! again.
 
 use std::collections::HashSet;
 use std::ops::Range;
@@ -20,12 +21,12 @@ use crate::protocol::{GroupSizes, PageId};
 const CHUNK_PAGES: u64 = 64;
 /// Credit at most, and at the beginning, in pages.
 const CREDIT_MAX: u64 = 64 * CHUNK_PAGES;
-/// What a page earns that was read ahead and is asked for.
+/// Read-ahead credit earned when a prefetched page is requested.
 const USED_EARNS: u64 = 2;
-/// What a page earns that was missing while there was not enough credit.
+/// Read-ahead credit earned by a cache miss while credit is too low.
 const MISSED_EARNS: u64 = 1;
 
-/// Who reads ahead what.
+/// The read-ahead state: the credit, and the chunks in flight.
 pub(crate) struct ReadAhead {
     state: Mutex<State>,
     over: Condvar,
@@ -37,25 +38,25 @@ struct State {
     under_way: HashSet<u64>,
 }
 
-/// What a look into memory found.
+/// The result of a page cache lookup.
 pub(crate) struct Polled<'a> {
     /// For each page that is asked for: its bytes, if they are in memory.
     pub(crate) found: Vec<Option<Bytes>>,
-    /// Which ones are not, by their place among those that are asked for.
+    /// The indices of the requested pages that are not cached.
     pub(crate) missing: Vec<usize>,
-    /// What to read besides: pages of one group, that of the last one missing.
+    /// Further pages to prefetch, all from the protection group of the last missing page.
     pub(crate) others: Vec<PageId>,
     /// To be dropped when `others` are in memory.
     _under_way: Option<UnderWay<'a>>,
 }
 
-/// What somebody is to do who misses a page.
+/// A reader's action after a cache miss.
 enum Turn<'a> {
     /// Read the chunk, and drop this when its pages are in memory.
     Ahead(UnderWay<'a>),
     /// Read what is missing and nothing else.
     Alone,
-    /// Look again: somebody has read the chunk meanwhile.
+    /// Check the cache again: another reader has fetched the chunk meanwhile.
     PollAgain,
 }
 
@@ -78,8 +79,8 @@ impl Default for ReadAhead {
 }
 
 impl ReadAhead {
-    /// Looks for pages in memory, and says what to read. Blocks while somebody else reads what is missing. `memory` hands
-    /// its pages to whom it is given.
+    /// Looks up pages in the cache, and decides what to fetch. Blocks while another reader fetches the missing pages. `memory`
+    /// passes the cache to its callback.
     pub(crate) fn poll(
         &self,
         pages: &[PageId],
@@ -142,8 +143,8 @@ impl ReadAhead {
         first.max(group.start)..(first + CHUNK_PAGES).min(group.end)
     }
 
-    /// What to do about a missing page whose chunk lacks so many others. Blocks while somebody else reads the chunk, the
-    /// first time that is: afterwards `waited` is true.
+    /// Decides how to fetch a missing page whose chunk lacks this many others. Blocks once if another reader is fetching the
+    /// chunk; afterwards `waited` is true.
     fn turn(&self, page: PageId, others: u64, waited: bool) -> Turn<'_> {
         let chunk = page.0 / CHUNK_PAGES;
         let mut state = self.lock();
@@ -165,7 +166,7 @@ impl ReadAhead {
         Turn::Ahead(UnderWay { of: self, chunk })
     }
 
-    /// So many pages that were read ahead were asked for.
+    /// Records that this many prefetched pages were requested.
     fn used(&self, pages: u64) {
         if pages > 0 {
             self.lock().earn(USED_EARNS * pages);

@@ -1,9 +1,8 @@
-//! Pages in memory: a writer's that segments may not have yet, and as many others as there is room for.
+//! The page cache: a writer's pages that segments may not have yet, and as many others as fit.
 //!
 //! Invariants
 //! - A page whose last record stands above VDL stays: no segment may be able to serve it.
-//! - Others go by the clock: what was not used since the hand last came by goes first, and what was read ahead counts as
-//!   used once somebody has asked for it.
+//! - Other pages are evicted by the CLOCK algorithm. A prefetched page counts as used only once it is requested.
 //! - A page that a segment gave is kept only when no newer one can have come and gone meanwhile.
 
 use std::collections::{HashMap, VecDeque};
@@ -12,14 +11,14 @@ use bytes::Bytes;
 
 use crate::protocol::{Lsn, PageId};
 
-/// Pages that are looked at for room beside two for each page too many: what is pinned makes making room slower, not longer.
+/// Pages that one eviction pass examines, besides two for each excess page. So pinned pages cannot prolong a pass.
 const POLLS_MAX: usize = 64;
 
 struct Cached {
     bytes: Bytes,
     lsn: Lsn,
     used: bool,
-    /// Nobody has asked for it yet.
+    /// Whether the page was prefetched and not yet requested.
     ahead: bool,
 }
 
@@ -35,7 +34,7 @@ pub(crate) struct PageCache {
     pages: HashMap<PageId, Cached>,
     clock: VecDeque<PageId>,
     pages_max: usize,
-    /// The newest record of any page that was let go.
+    /// The highest LSN of any evicted page.
     gone: Lsn,
 }
 
@@ -67,13 +66,13 @@ impl PageCache {
         self.pages.contains_key(&page)
     }
 
-    /// The page as a record left it.
+    /// Caches a page as the record at this LSN left it.
     pub(crate) fn written(&mut self, page: PageId, bytes: Bytes, lsn: Lsn) {
         self.put(page, bytes, lsn, false);
     }
 
-    /// The page as a segment gave it, as it was at `at`. False when it may be older than what was let go since: it has to be
-    /// fetched again before anything is built on it. What is cached already is as new or newer.
+    /// Caches a page that a segment served as of `at`. False if a newer version may have been evicted since: fetch it again
+    /// before building on it. A cached version is at least as new.
     pub(crate) fn fetched(&mut self, page: PageId, bytes: Bytes, at: Lsn) -> bool {
         if self.gone > at {
             return false;
@@ -103,7 +102,7 @@ impl PageCache {
         }
     }
 
-    /// Lets pages go until there is room, as far as VDL allows.
+    /// Evicts pages until the cache fits its capacity, as far as VDL allows.
     pub(crate) fn trim(&mut self, vdl: Lsn) {
         let excess = self.pages.len().saturating_sub(self.pages_max);
         let mut polls = POLLS_MAX + 2 * excess;

@@ -1,4 +1,4 @@
-//! The calls between a volume's users and the nodes that hold its segments, and between those nodes.
+//! The RPCs between a volume's users and the nodes that hold its segments, and between those nodes.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -32,11 +32,11 @@ pub(crate) const LIST: &str = "volume/list";
 pub(crate) const LIST_CHANGES: &str = "volume/list-changes";
 /// Keeps page versions for a view: `HoldAt` to nothing.
 pub(crate) const HOLD: &str = "volume/hold";
-/// What a segment is like: `SegmentId` to `SegmentStatus`.
+/// Reports a segment's status: `SegmentId` to `SegmentStatus`.
 pub(crate) const STATUS: &str = "volume/status";
 /// A group's last record at or below an LSN: `TailAt` to an LSN, if it is still known.
 pub(crate) const TAIL: &str = "volume/tail";
-/// When the VDLs above an LSN were told: `TimesAbove` to `Moment`s, ascending.
+/// Lists when each VDL above an LSN was announced: `TimesAbove` to `TimeMark`s, ascending.
 pub(crate) const TIMES: &str = "volume/times";
 
 /// Records for copies of a group that lie on one node.
@@ -58,7 +58,7 @@ impl AppendTo {
     }
 }
 
-/// What a sealed segment has.
+/// A segment's response to being sealed against older epochs.
 pub(crate) type SealAnswer = Result<Sealed, SegmentError>;
 
 /// How far a copy's chain reaches on disk, or why it took nothing.
@@ -73,7 +73,7 @@ pub(crate) struct SealOf {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct SurveyOf {
     pub(crate) segment: SegmentId,
-    /// The membership that whoever asks goes by.
+    /// The caller's membership epoch.
     pub(crate) membership: MembershipEpoch,
 }
 
@@ -83,7 +83,7 @@ pub(crate) struct AdoptBy {
     pub(crate) adopt: Adopt,
 }
 
-/// Pages as they are at an LSN, of a segment that reaches it: a record of its group.
+/// A request for pages as of an LSN. The segment must have reached that LSN, which is a record of its group.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct ReadFrom {
     pub(crate) segment: SegmentId,
@@ -94,8 +94,8 @@ pub(crate) struct ReadFrom {
 /// Pages in the order that was asked for, without the zeros at their ends.
 pub(crate) type PagesRead = Result<Vec<Bytes>, SegmentError>;
 
-/// The pages from `from` on that may be something else than zeros at an LSN, of a segment that reaches it: a record of its
-/// group.
+/// A request to list the possibly non-zero pages from `from` on, as of an LSN. The segment must have reached that LSN, which is a
+/// record of its group.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct ListFrom {
     pub(crate) segment: SegmentId,
@@ -124,7 +124,7 @@ pub(crate) struct PullFrom {
     pub(crate) pull: Pull,
 }
 
-/// What a peer has beyond the asker's chain.
+/// A peer's records beyond the requester's SCL.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct PulledRecords {
     /// The peer's history, when the asker's is older.
@@ -159,12 +159,12 @@ pub(crate) struct CopiedPages {
 
 pub(crate) type Copied = Result<CopiedPages, SegmentError>;
 
-/// What who holds an LSN needs of it.
+/// The data that a hold on an LSN retains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Keeps {
     /// Pages as they are at the LSN.
     Pages,
-    /// The records above it besides: they do not become pages.
+    /// Also the records above the LSN, which are not coalesced into pages.
     Records,
 }
 
@@ -175,7 +175,7 @@ pub(crate) struct HoldAt {
     pub(crate) view: u64,
     /// None: the view has ended.
     pub(crate) at: Option<Lsn>,
-    /// What it needs.
+    /// The data that the hold retains.
     pub(crate) keeps: Keeps,
 }
 
@@ -191,7 +191,7 @@ pub(crate) struct TimesAbove {
     pub(crate) above: Lsn,
 }
 
-/// At this moment everything up to this LSN was complete.
+/// An LSN, and a timestamp at which the log was complete up to it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimeMark {
     /// A VDL.
@@ -200,7 +200,7 @@ pub struct TimeMark {
     pub at: UnixMillis,
 }
 
-/// What a segment is like.
+/// A segment's progress, size and health.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SegmentStatus {
     /// Bytes of its pages, those that it shares with the segment that it was forked from not among them.
@@ -209,7 +209,7 @@ pub struct SegmentStatus {
     pub scl: Lsn,
     /// The membership that it goes by.
     pub membership: MembershipEpoch,
-    /// What it was told to be complete.
+    /// The VDL and group tail that the segment last learned.
     pub complete: Complete,
     /// Up to which record its pages have everything.
     pub coalesced: Lsn,
@@ -219,7 +219,7 @@ pub struct SegmentStatus {
     pub bytes: u64,
     /// Pages copied from a peer so far, while it is filled.
     pub pages_copied: Option<u64>,
-    /// What is wrong with it.
+    /// The segment's error, if it is unhealthy.
     pub trouble: Option<String>,
 }
 

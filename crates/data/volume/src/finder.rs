@@ -17,11 +17,11 @@ pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long is waited for further answers once each group has given one.
 pub(crate) const MORE_ANSWERS: Duration = Duration::from_millis(50);
 
-/// Asks a volume's segments how far they are, and holds what is read.
+/// Queries a volume's segments for their progress, and holds page versions for a view.
 pub(crate) struct Finder {
     pub(crate) caller: Arc<Caller>,
     pub(crate) layout: Layout,
-    /// Names who holds among all of the volume's.
+    /// The holder's id, unique within the volume.
     pub(crate) view: u64,
 }
 
@@ -57,14 +57,13 @@ impl Finder {
         Some((at, tails))
     }
 
-    /// What no acknowledged record lies above: the highest record that one of a read quorum has, of all groups. Every
-    /// acknowledged record is on four copies of six, so any three have one of them. None when three of a group's present
-    /// set do not answer.
+    /// An upper bound on acknowledged LSNs: the highest record that one of a read quorum has, of all groups. Every acknowledged
+    /// record is on four copies of six, so any three have one of them. None when three of a group's present set do not answer.
     pub(crate) async fn reached(&self) -> Option<Lsn> {
         self.bound(&self.statuses().await)
     }
 
-    /// What [`Finder::reached`] makes of these answers.
+    /// Computes the bound of [`Finder::reached`] from these statuses.
     pub(crate) fn bound(&self, statuses: &[(SegmentId, SegmentStatus)]) -> Option<Lsn> {
         let mut bound = Lsn(0);
         for (index, group) in &self.layout.groups {
@@ -83,7 +82,7 @@ impl Finder {
         Some(bound)
     }
 
-    /// What segments say of themselves: one of each group at least, where any answers.
+    /// Collects the segments' statuses: at least one from each group that responds.
     pub(crate) async fn statuses(&self) -> Vec<(SegmentId, SegmentStatus)> {
         let mut asked = JoinSet::new();
         for (index, group) in &self.layout.groups {
@@ -142,12 +141,12 @@ impl Finder {
         None
     }
 
-    /// Tells every node what is read, and waits for those that answer. What the others still keep, nobody knows.
+    /// Asks every node to retain page versions at an LSN, and waits for the responsive nodes. The others may not retain them.
     pub(crate) async fn hold(&self, at: Option<Lsn>, answering: &BTreeSet<Place>) {
         self.hold_and_keep(at, Keeps::Pages, answering).await;
     }
 
-    /// As `hold`, and says what is kept.
+    /// As `hold`, with a choice of the data to retain.
     pub(crate) async fn hold_and_keep(
         &self,
         at: Option<Lsn>,

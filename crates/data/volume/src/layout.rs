@@ -1,4 +1,4 @@
-//! Where a volume's segments lie: what whoever uses a volume is told by the catalog's keeper.
+//! The placement of a volume's segments, which the volume's users get from the catalog.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -13,7 +13,7 @@ use crate::reading::{ReadPoint, Reading};
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Pause before all segments are tried once more.
 const TRY_AGAIN: Duration = Duration::from_millis(100);
-/// How long it is tried.
+/// The overall timeout for retries.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
 
 impl Reading {

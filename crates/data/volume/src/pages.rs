@@ -1,9 +1,9 @@
-//! What a file system needs of a volume: pages that are written in one order.
+//! A volume's interface to a file system: pages that are written in one total order.
 //!
 //! Invariants of every implementation
 //! - Writes take effect in the order of the calls. After a crash the pages hold what some prefix of the writes made of
 //!   them, and that prefix ends at a consistency point.
-//! - What `sync` confirmed is in that prefix.
+//! - Everything that `sync` confirmed is in that prefix.
 //! - `read` shows every write whose call has returned.
 
 use bytes::Bytes;
@@ -21,13 +21,13 @@ pub trait Pages: Send + Sync + 'static {
     /// A page as the last write left it, `page_bytes` long; zeros when it was never written or was discarded.
     ///
     /// # Errors
-    /// When the page cannot be had.
+    /// When the page cannot be read.
     fn read(&self, page: PageId) -> Result<Bytes, PagesError>;
 
     /// Several pages, in the order asked for. An implementation that can, reads them at once.
     ///
     /// # Errors
-    /// When one of them cannot be had.
+    /// When a page cannot be read.
     fn read_many(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PagesError> {
         pages.iter().map(|page| self.read(*page)).collect()
     }
@@ -35,7 +35,7 @@ pub trait Pages: Send + Sync + 'static {
     /// Brings pages into the cache, if there is one that keeps them.
     ///
     /// # Errors
-    /// When one of them cannot be had.
+    /// When a page cannot be read.
     fn prefetch(&self, _pages: &[PageId]) -> Result<(), PagesError> {
         Ok(())
     }
@@ -51,7 +51,7 @@ pub trait Pages: Send + Sync + 'static {
     /// at `lsn` or, soon, above it: without one this waits for it.
     ///
     /// # Errors
-    /// When that cannot be had any more: what was written after the last `sync` may be lost.
+    /// When durability can no longer be achieved: what was written after the last `sync` may be lost.
     fn sync(&self, lsn: Lsn) -> Result<(), PagesError>;
 }
 
@@ -60,28 +60,28 @@ pub trait Pages: Send + Sync + 'static {
 pub struct PageWrite {
     /// Which page.
     pub page: PageId,
-    /// What becomes of it.
+    /// The change to the page.
     pub content: Content,
 }
 
-/// What becomes of a page.
+/// A change to a page's content.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Content {
     /// These bytes are at `offset`, the others stay.
     Bytes {
         /// From the beginning of the page, in bytes; the data ends within the page.
         offset: usize,
-        /// What is there afterwards.
+        /// The new bytes.
         data: Bytes,
     },
-    /// All zeros; the room is given back.
+    /// The page becomes all zeros, and its space is freed.
     Discard,
 }
 
-/// What a crash right after a unit of writes leaves behind.
+/// Whether a unit of writes ends at a consistency point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Point {
-    /// Something whole: recovery may end here.
+    /// A consistency point: recovery may end here.
     Consistent,
     /// Something half done, such as half a page of an engine: recovery must not end here.
     Inside,
@@ -96,7 +96,7 @@ pub enum PagesError {
     /// The page lies beyond the end.
     #[error("page {0} lies beyond the end of the volume")]
     BeyondEnd(PageId),
-    /// No room, here or at the segments.
+    /// No space, here or at the segments.
     #[error("no space is left: {0}")]
     NoSpace(String),
     /// This view of the volume is for reading.

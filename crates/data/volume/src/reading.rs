@@ -1,4 +1,4 @@
-//! Reads pages from segments: one is asked, another one when it is slow or cannot.
+//! Hedged page reads: one segment is asked, and another if it is slow or fails.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, RwLock};
@@ -23,7 +23,7 @@ const HEDGE_PER_PAGE: Duration = Duration::from_millis(1);
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Pause before all segments are tried once more.
 const TRY_AGAIN: Duration = Duration::from_millis(100);
-/// How long pages may not be had before the reader is told so.
+/// The overall timeout for a read, including retries.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
 /// Pages of one call.
 pub(crate) const PAGES_MAX: usize = 256;

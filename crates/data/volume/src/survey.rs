@@ -1,7 +1,7 @@
 //! Finds out what a volume has where nobody can open it: three segments of each group say so together.
 //!
-//! Each acknowledged record is on four copies of six, so any three have it. What they know to be complete may be old: nobody
-//! has told them anything since the writer ended. So they tell what they have, as in a recovery, but without a promise.
+//! Each acknowledged record is on four copies of six, so any three have it. Their VDL may be stale: nobody has told them anything
+//! since the writer ended. So they tell what they have, as in a recovery, but without a promise.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::calls::{SURVEY, SealAnswer, SurveyOf};
 use crate::finder::{CALL_TIMEOUT, Finder, MORE_ANSWERS};
 use crate::protocol::{Found, GroupIndex, Lsn, READ_QUORUM, Sealed, find};
 
-/// What segments of each group's present set have.
+/// The survey responses from the segments of each group's current set.
 type Answers = BTreeMap<GroupIndex, Vec<Sealed>>;
 
 impl Finder {

@@ -1,4 +1,4 @@
-//! A volume as it was at one LSN, for reading: what readers stand on.
+//! A read-only view of a volume at one LSN, on which readers run.
 //!
 //! Segments keep page versions at the view's LSN while it renews its hold. It needs no writer, and a writer's end does not
 //! touch it: everything at or below a VDL stays for ever.
@@ -25,11 +25,11 @@ use crate::pages::{PageWrite, Pages, PagesError, Point};
 use crate::protocol::{Complete, GroupIndex, Lsn, PageId};
 use crate::reading::{PAGES_MAX, ReadPoint, Reading};
 
-/// Pause before it is tried again to find a point to read at.
+/// Backoff between attempts to find a read point.
 const TRY_AGAIN: Duration = Duration::from_millis(100);
 /// Time between two renewals of the hold.
 pub(crate) const RENEW_EVERY: Duration = Duration::from_secs(10);
-/// Tries to find a point to read at.
+/// Maximum attempts to find a read point.
 const TRIES_MAX: usize = 50;
 
 /// A volume at one LSN.
@@ -40,13 +40,13 @@ pub struct VolumeView {
     tails: BTreeMap<GroupIndex, Lsn>,
     finder: Arc<Finder>,
     renewing: AbortHandle,
-    /// For whoever reads page by page; none: pages are read in bulk.
+    /// The read-ahead cache for page-by-page reads; none if pages are read in bulk.
     memory: Option<Memory>,
     /// Whether its hold ends with it, and does not wait to expire.
     releases: bool,
 }
 
-/// What was read ahead. It is what it was at the view's LSN for ever.
+/// The view's read-ahead cache. It never goes stale, because the view's LSN is fixed.
 struct Memory {
     cache: Mutex<PageCache>,
     ahead: ReadAhead,
@@ -202,7 +202,7 @@ impl VolumeView {
             .await;
     }
 
-    /// What is complete of each group as of the view.
+    /// Each group's VDL and last record, as of the view.
     #[must_use]
     pub fn complete(&self) -> BTreeMap<GroupIndex, Complete> {
         let complete = |(group, tail): (&GroupIndex, &Lsn)| {
@@ -246,7 +246,7 @@ impl VolumeView {
         Ok((all, changed))
     }
 
-    /// What is read.
+    /// The LSN at which the view reads.
     #[must_use]
     pub fn at(&self) -> Lsn {
         self.at
@@ -267,7 +267,7 @@ impl VolumeView {
         Ok(self.runtime.block_on(read)?.0)
     }
 
-    /// Pages as they were.
+    /// Reads pages as of the view's LSN.
     fn read_pages(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PagesError> {
         let Some(Memory { cache, ahead }) = &self.memory else {
             return self.read_from_segments(pages);

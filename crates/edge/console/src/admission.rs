@@ -1,4 +1,4 @@
-//! Which hosts and which pages may ask at all. Pure.
+//! Admission checks on a request's client address and origin. Pure.
 
 use std::net::IpAddr;
 
@@ -20,7 +20,7 @@ pub(crate) fn check_host(peer: IpAddr, networks: &[IpNet]) -> Result<(), Refusal
 pub(crate) fn check_page(headers: &HeaderMap) -> Result<(), Refusal> {
     let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or("?"));
     let is_own = match (text("sec-fetch-site"), text(header::ORIGIN.as_str())) {
-        // The browser's own word holds behind a proxy too, which may change `Host`.
+        // The browser's fetch metadata holds behind a proxy too, which may change `Host`.
         (Some(site), _) => site == "same-origin",
         (None, Some(origin)) => {
             let host = origin.split_once("://").map(|(_, host)| host);

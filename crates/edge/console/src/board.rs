@@ -60,13 +60,13 @@ impl Board {
         self.0.receiver_count()
     }
 
-    /// Waits until the last reader has gone.
+    /// Waits until the last subscriber has disconnected.
     pub(crate) async fn deserted(&self) {
         self.0.closed().await;
     }
 }
 
-/// One browser's place in the changes.
+/// One browser's cursor in the stream of changes.
 pub(crate) struct Reader {
     parts: watch::Receiver<Parts>,
     sent: Parts,

@@ -55,13 +55,13 @@ struct Visit {
     is_secure: bool,
 }
 
-/// What a console is made of.
+/// A console's dependencies and settings.
 pub struct ConsoleConfig {
     /// The regions.
     pub site: Arc<dyn Site>,
     /// The AWS services that the page calls.
     pub services: Vec<Arc<dyn Service>>,
-    /// A session has the rights of the access key that opened it, and ends with that key.
+    /// A session has the permissions of the access key that opened it, and ends with that key.
     pub gate: Arc<Gate>,
     /// Browsers in these networks are served, besides those on loopback.
     pub networks: Vec<IpNet>,
@@ -77,7 +77,7 @@ struct Shared {
     sessions: Mutex<Sessions<(KeyName, u64)>>,
     history: Mutex<RecentMetrics>,
     board: Board,
-    /// Rings when a browser starts to watch.
+    /// Notified when a browser starts to watch.
     watched: Notify,
     stop: CancellationToken,
 }

@@ -9,7 +9,7 @@ use quorate_base::UnixMillis;
 use crate::refusal::Refusal;
 
 const KEPT_MS: u64 = 3_600_000;
-/// Of one metric. A plot cannot show more anyway.
+/// Maximum series of one metric. A plot cannot show more anyway.
 const SERIES_MAX: usize = 100;
 
 const PLOTTED: [&str; 14] = [

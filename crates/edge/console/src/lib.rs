@@ -1,7 +1,7 @@
 //! A region in the browser: pages, sessions, and a stream of what changes (`docs/design/console.md`).
 //!
-//! Owns who may look and act. Must not know how anything is decided: a [`Site`] brings the views and does the faults, and
-//! resources change through the AWS services.
+//! Owns authorization of views and actions. Must not know how anything is decided: a [`Site`] brings the views and does the
+//! faults, and resources change through the AWS services.
 
 mod admission;
 mod assets;

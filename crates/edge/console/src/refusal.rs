@@ -25,10 +25,10 @@ pub(crate) enum Refusal {
     UnknownMetric { name: String, known: String },
     #[error("The console has no such page.")]
     NotFound,
-    /// The policies' sentence.
+    /// The policies deny the action, with their message.
     #[error("{0}")]
     Denied(String),
-    /// The site's own sentence.
+    /// The action failed, with the installation's message.
     #[error("{0}")]
     Failed(String),
 }

@@ -13,7 +13,7 @@ use crate::refusal::Refusal;
 
 pub(crate) const TICKET_LIFE: Duration = Duration::from_secs(300);
 const SESSION_LIFE: Duration = Duration::from_secs(12 * 3_600);
-/// Of tickets, and of sessions. The oldest one makes room.
+/// Maximum tickets, and maximum sessions. Beyond it the oldest is evicted.
 const GRANTS_MAX: usize = 256;
 
 /// Tokens, each with its end and the access key that it stands for.

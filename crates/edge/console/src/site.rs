@@ -1,4 +1,4 @@
-//! What the console asks of the installation that it shows.
+//! The console's interface to the installation that it shows.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +11,7 @@ pub trait Site: Send + Sync {
     /// Keeps the board's parts fresh for as long as it is polled. It is polled only while a browser watches.
     fn watch<'a>(&'a self, board: &'a Board) -> Boxed<'a, ()>;
 
-    /// Does something that AWS's APIs have no call for. What goes on afterwards reports to the board.
+    /// Does something that AWS's APIs have no call for. Work that continues in the background reports to the board.
     fn act<'a>(&'a self, action: Action, board: &'a Board) -> Boxed<'a, Result<(), String>>;
 
     /// The ends of the logs of a node or a resource.
@@ -34,16 +34,16 @@ pub trait Site: Send + Sync {
 pub enum Action {
     /// All nodes of a zone.
     Zone {
-        /// Which one.
+        /// The target zone.
         zone: ZoneName,
-        /// What is done.
+        /// The operation on the zone's nodes.
         verb: Verb,
     },
     /// One node.
     Node {
-        /// Which one.
+        /// The target node.
         node: NodeId,
-        /// What is done.
+        /// The operation on the node.
         verb: Verb,
     },
     /// Both directions between two regions.
@@ -64,7 +64,7 @@ pub enum Action {
     },
 }
 
-/// What is done to nodes and their engines.
+/// An operation on nodes and their engines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verb {

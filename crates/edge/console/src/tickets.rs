@@ -16,12 +16,12 @@ use crate::sessions::TICKET_LIFE;
 /// The service that the call is signed for.
 pub const SIGNING_NAME: &str = "quorate-console";
 
-/// The answer to that call.
+/// The response to a request for a console ticket.
 #[derive(Serialize, Deserialize)]
 pub struct Ticket {
     /// A secret that opens one session.
     pub ticket: String,
-    /// How long it may wait for that.
+    /// The ticket's lifetime in seconds.
     pub valid_s: u64,
 }
 

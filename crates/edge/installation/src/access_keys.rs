@@ -1,4 +1,4 @@
-//! Access keys: new ones, and their way into a catalog.
+//! Generates access keys, and stores them in a catalog.
 
 use std::path::Path;
 
@@ -22,7 +22,7 @@ pub fn generate() -> Credentials {
 /// The variables that choose a key beforehand: its id, and its secret.
 pub const KEY_VARIABLES: [&str; 2] = ["QUORATE_ACCESS_KEY_ID", "QUORATE_SECRET_ACCESS_KEY"];
 
-/// The key of this file, or else of those variables.
+/// The preset access key from this file, or else from the environment.
 pub fn chosen(file: Option<&Path>) -> anyhow::Result<Option<Credentials>> {
     let variables =
         KEY_VARIABLES.map(|name| std::env::var(name).ok().filter(|value| !value.is_empty()));

@@ -64,7 +64,7 @@ fn trusted_so_far() -> anyhow::Result<Vec<Vec<u8>>> {
     Ok(found.certs.iter().map(|root| root.to_vec()).collect())
 }
 
-/// Whole or not at all, and for every account: `sudo quorate env` prints the path for an ordinary user.
+/// Writes a file atomically, and readable by every account: `sudo quorate env` prints the path for an ordinary user.
 fn publish(file: &Path, text: &str) -> std::io::Result<()> {
     let draft = file.with_extension(format!("{:x}", rand::random::<u64>()));
     let mut open = File::create_new(&draft)?;

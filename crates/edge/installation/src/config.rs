@@ -65,7 +65,7 @@ pub struct Config {
     pub endpoint_host: Option<String>,
     /// Whether the nearest version of an engine stands in for one that no host has.
     pub nearest_versions: bool,
-    /// Whether policies are enforced, only logged, or off. They are enforced by default, except in the mode for tests.
+    /// Whether policies are enforced, only logged, or off. They are enforced by default, except in test mode.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub policies: Option<quorate_iam::Enforcement>,
     /// Whether Quorate answers IAM's calls also where `forward` has an endpoint for them.
@@ -87,7 +87,7 @@ pub struct Config {
     pub engine_account: String,
     /// Further files and folders that the host's engines may read, such as libraries outside of their installation.
     pub engine_read_paths: Vec<PathBuf>,
-    /// Whether requests for encrypted databases and caches are refused while a node's file system cannot seal their files.
+    /// Whether requests for encrypted databases and caches are refused while a node's file system cannot encrypt their files.
     pub require_sealed_storage: bool,
     /// Folders with PostgreSQL's programs, besides Debian's and PATH.
     pub postgres_bin_dirs: Vec<PathBuf>,
@@ -111,11 +111,11 @@ pub struct Config {
     pub window_hour_utc: WindowHour,
     /// Whether connections reach databases on the gateway's own host without a relay, where the kernel can hand them over.
     pub direct_connections: bool,
-    /// Where the names of endpoints are answered for, by UDP and TCP.
+    /// The address of the DNS server for endpoint names, on UDP and TCP.
     pub dns: SocketAddr,
-    /// How old those answers are, to try an application against a resolver that is behind.
+    /// How stale DNS answers are, to test an application against a lagging resolver.
     pub dns_stale_ms: u64,
-    /// How many of a hundred questions fail, to try an application against a resolver that flaps.
+    /// The percentage of DNS queries that fail, to test an application against a flapping resolver.
     pub dns_failing_percent: u8,
     /// How long a client's connection waits for a database that fails over.
     pub endpoint_wait_ms: u64,
@@ -123,7 +123,7 @@ pub struct Config {
     pub dynamodb_split_bytes: u64,
     /// Read units a second from which a DynamoDB partition is split, when that lasts for some seconds.
     pub dynamodb_split_heat_reads: u64,
-    /// The same in write units; shares of both limits add up.
+    /// Write units a second from which a DynamoDB partition is split. The used fractions of the read and write limits add up.
     pub dynamodb_split_heat_writes: u64,
     /// How long a node may stay away before its replicas of DynamoDB partitions go elsewhere.
     pub dynamodb_replace_after_ms: u64,
@@ -145,23 +145,23 @@ pub struct Config {
     pub cache_replace_after_ms: u64,
     /// How long a node may stay away before its segments of Aurora's volumes, and its readers, go elsewhere.
     pub aurora_replace_after_ms: u64,
-    /// How long the log of an Aurora volume may wait before it goes to the archive, for restores to any moment; 0: it is
-    /// not archived, and no automated snapshots are taken.
+    /// How long the log of an Aurora volume may wait before it goes to the archive, for PITR; 0: it is not archived, and no
+    /// automated snapshots are taken.
     pub aurora_backup_every_ms: u64,
-    /// Time between two restores that show that a DB instance's or cluster's backups are of use; 0: there are none.
+    /// Interval between trial restores of a DB instance's or cluster's backups; 0 disables them.
     pub backup_trial_every_ms: u64,
     /// Bytes that count as one GiB of a DB instance's `AllocatedStorage`: fewer to try an application against a full instance.
     pub storage_gib_bytes: u64,
-    /// How long at most a tenth of a DB instance's storage is free before it grows by itself.
+    /// How long a DB instance's free storage must stay at 10% or less before storage autoscaling grows it.
     pub storage_growth_after_ms: u64,
-    /// Time between two changes of a DB instance's storage of which the second one comes by itself.
+    /// Minimum time from a change of a DB instance's storage to the next automatic one.
     pub storage_growth_apart_ms: u64,
     /// Bytes by which an Aurora volume grows: its protection groups. Volumes that exist keep theirs.
     pub aurora_group_bytes: u64,
-    /// Bytes of pages that the mount of an Aurora instance keeps in memory, besides the kernel: a writer's those that it
-    /// used last, a reader's those that it read ahead.
+    /// The page cache size of an Aurora instance's mount, besides the kernel's cache. A writer caches recently used pages, and a
+    /// reader prefetched ones.
     pub aurora_cache_bytes: usize,
-    /// Bytes of its own pages with which a reader of Aurora's begins again over a newer view of the volume.
+    /// The overlay size at which an Aurora reader starts over on a newer view of the volume.
     pub aurora_overlay_bytes: u64,
     /// How long idle sessions may stay on the replaced engine of an Aurora MySQL reader.
     pub aurora_drain_ms: u64,
@@ -180,7 +180,7 @@ pub struct Config {
     /// The endpoints of other services, by their signing names; `default` stands for all the rest.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub forward: BTreeMap<String, Forward>,
-    /// Whether this is the mode for tests. Only the command line can ask for that.
+    /// Whether this is test mode. Only the command line can ask for that.
     #[serde(skip)]
     pub is_for_tests: bool,
     /// Whether clients come through the published ports of a container.

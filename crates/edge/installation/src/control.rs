@@ -28,7 +28,7 @@ pub enum ZoneAction {
     Pause(ZoneName),
     /// SIGCONT to its nodes and engines.
     Resume(ZoneName),
-    /// One of these, to a single node.
+    /// Kill, start, pause or resume a single node.
     Node(NodeId, Verb),
     /// Like `List`, but without the search for engines, so it can be asked often.
     States,

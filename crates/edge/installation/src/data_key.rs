@@ -1,6 +1,6 @@
-//! A node's data key, which seals its stores, and the host's root key, which seals that.
+//! A node's data key, which encrypts its stores, and the host's root key, which encrypts the data key.
 //!
-//! Invariant: a root key that is wrong or missing changes nothing, and a sealed store never gets another data key.
+//! Invariant: a root key that is wrong or missing changes nothing, and an encrypted store never gets another data key.
 
 use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
@@ -17,11 +17,11 @@ use crate::config::Config;
 
 const FILE: &str = "data.key";
 const WRAPPED: &[u8] = b"quorate-wrapped-key 1\n";
-/// The root key may be the archive's too, so it is never used as it is.
+/// The context for deriving a key from the root key. That may be the archive's key too, so it is never used directly.
 const FOR_DATA_KEYS: &[u8] = b"data keys";
 const FOR_TABLES: &[u8] = b"the folder of tables";
 const TEXT_BYTES_MAX: u64 = 4_096;
-/// A command may wait for a server or a person.
+/// Timeout of the key command in seconds. It may wait for a server or a person.
 const COMMAND_TIMEOUT: &str = "60";
 
 /// Where a root key comes from.
@@ -81,7 +81,7 @@ pub struct RootKeys {
 }
 
 impl RootKeys {
-    /// Reads them. Blocks.
+    /// Reads the configured root keys. Blocks.
     pub fn of(config: &Config) -> anyhow::Result<RootKeys> {
         let read = |source: &Option<KeySource>, setting: &str| {
             let key = source
@@ -97,7 +97,7 @@ impl RootKeys {
         })
     }
 
-    /// Checks that they open a node's folder. Changes nothing.
+    /// Checks that the root keys decrypt a node's data key. Changes nothing.
     pub fn check(&self, node: &Path) -> anyhow::Result<()> {
         self.open(node).map(drop)
     }
@@ -119,7 +119,7 @@ impl RootKeys {
         Ok(key)
     }
 
-    /// The stored key, and the root key that it lies under.
+    /// Decrypts the stored data key, and returns it with the root key that protects it.
     fn open(&self, node: &Path) -> anyhow::Result<Option<(Key, Option<&Key>)>> {
         let path = node.join(FILE);
         let file = path.display();
@@ -158,8 +158,8 @@ impl RootKeys {
     }
 }
 
-/// Has the file system seal the empty folder of a node's tables, or open it. This hides key attributes, which the store cannot seal.
-/// A folder that has plain files, or whose file system cannot encrypt, stays as it is.
+/// Has the file system encrypt the empty folder of a node's tables, or unlock it. This hides key attributes, which the store
+/// cannot encrypt. A folder that has plain files, or whose file system cannot encrypt, stays as it is.
 pub fn unlock_tables(folder: &Path, data_key: &Key) -> anyhow::Result<()> {
     match encrypt_folder(folder, &data_key.derive_wide(FOR_TABLES)) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),

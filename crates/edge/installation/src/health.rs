@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The head of the answer.
+/// Sends an unsigned request, and returns the response's head.
 pub async fn call_unsigned(
     server: SocketAddr,
     method: Method,

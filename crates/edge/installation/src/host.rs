@@ -27,7 +27,7 @@ pub fn config_file(layout: &Layout) -> PathBuf {
     layout.root().join("config.toml")
 }
 
-/// That file, if the data folder is a host's: its gateway is named after its node.
+/// The host's configuration file, if the data folder is a host's: its gateway is named after its node.
 pub fn host_config(layout: &Layout) -> Option<PathBuf> {
     let is_host = layout.regions().iter().any(|region| {
         let gateway = Identity::load(&layout.gateway_identity(region));
@@ -142,7 +142,7 @@ pub struct Invitation {
 }
 
 impl Invitation {
-    /// Compressed, because a terminal takes lines of 4,096 bytes.
+    /// Encodes the invitation as one line. It is compressed, because a terminal takes lines of 4,096 bytes.
     pub fn to_line(&self) -> anyhow::Result<String> {
         let mut compressor = zstd::bulk::Compressor::new(19)?;
         compressor.include_checksum(true)?;

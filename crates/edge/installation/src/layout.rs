@@ -136,7 +136,7 @@ impl Layout {
         self.root.join("up.sock")
     }
 
-    /// How this host was told to find the names of endpoints, once it was.
+    /// The file that records how this host resolves endpoint names, once that is set up.
     pub fn resolution(&self) -> PathBuf {
         self.root.join("resolution.json")
     }
@@ -146,7 +146,7 @@ impl Layout {
         self.root.join("archive")
     }
 
-    /// The key that seals the catalog's copies in the archive.
+    /// The key that encrypts the catalog's copies in the archive.
     pub fn archive_key(&self) -> PathBuf {
         self.root.join("archive.key")
     }
@@ -216,7 +216,7 @@ impl Layout {
         node_folder.join("limits.txt")
     }
 
-    /// Where a node notes the means that confine its engines.
+    /// The file in which a node records its engines' confinement mechanisms.
     pub fn confinement_note(node_folder: &Path) -> PathBuf {
         node_folder.join("confinement.json")
     }
@@ -273,7 +273,7 @@ impl Layout {
         serde_json::from_str(&text).with_context(|| format!("{} is damaged", path.display()))
     }
 
-    /// Writes it, for its owner alone.
+    /// Writes the first access key, readable only by its owner.
     pub fn save_credentials(&self, credentials: &Credentials) -> anyhow::Result<()> {
         let text = serde_json::to_vec(credentials)?;
         Ok(write_secret(&self.root.join("credentials"), &text)?)

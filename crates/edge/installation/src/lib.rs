@@ -1,4 +1,4 @@
-//! One host's installation: its configuration, its data folder, its processes, and the ways to its regions.
+//! One host's installation: its configuration, its data folder, its processes, and the clients for its regions.
 //!
 //! Owns where things are and how they are reached. Must not know the command line, or what is asked of a region.
 

@@ -65,7 +65,7 @@ pub async fn link(from: &GatewayRegion, identity: &Identity) -> anyhow::Result<(
     .await?)
 }
 
-/// Changes the way from one region to another. It holds on every node that runs when this returns.
+/// Changes the link from one region to another. It holds on every node that runs when this returns.
 pub async fn change(
     from: &GatewayRegion,
     to: &RegionName,

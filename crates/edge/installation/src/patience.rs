@@ -6,10 +6,10 @@ use quorate_control::CatalogError;
 
 /// How long a command waits for a catalog without a quorum: nodes may be starting again.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Pause before the catalog is asked again.
+/// Backoff between retries of a catalog request.
 const ASK_AGAIN: Duration = Duration::from_millis(200);
 
-/// Asks the catalog until it has a quorum. What was written without an answer is written again.
+/// Retries a catalog request until there is a quorum. A write with an unknown outcome is repeated.
 pub async fn patiently<T, F>(mut ask: impl FnMut() -> F) -> Result<T, CatalogError>
 where
     F: Future<Output = Result<T, CatalogError>>,

@@ -1,4 +1,4 @@
-//! Signals to whole families of processes.
+//! Signals to entire process trees.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ pub struct EngineProcess {
     pub data: PathBuf,
 }
 
-/// A process and all below it, parents first, as they are at this moment.
+/// A process and all its current descendants, parents first.
 pub fn family(root: i32) -> Vec<i32> {
     let mut children: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
     for entry in std::fs::read_dir("/proc").into_iter().flatten().flatten() {
@@ -148,8 +148,8 @@ pub(crate) fn any_names(folder: &std::path::Path) -> bool {
         })
 }
 
-/// Kills a node whose data is about to be removed. A killed PostgreSQL would leave its shared memory behind for good, so it
-/// gets a moment for an immediate shutdown.
+/// Kills a node whose data is about to be removed. A killed PostgreSQL would leave its shared memory behind for good, so it gets
+/// a short time for an immediate shutdown.
 pub fn discard_family(node: i32) -> bool {
     const SHUTDOWN_MAX: Duration = Duration::from_millis(500);
     signal_family(node, Signal::SIGCONT);

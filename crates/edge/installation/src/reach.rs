@@ -21,7 +21,7 @@ pub struct GatewayRegion {
     pub identity: Identity,
     /// Its catalog.
     pub remote: Arc<Remote>,
-    /// The way to its nodes.
+    /// The RPC client for its nodes.
     pub caller: Arc<Caller>,
 }
 
@@ -51,7 +51,7 @@ impl GatewayRegion {
         layout.regions().into_iter().map(follow).collect()
     }
 
-    /// Asks the nodes what their DynamoDB partitions are like.
+    /// A client that queries the nodes for the status of their DynamoDB partitions.
     pub fn surveyor(&self) -> Surveyor {
         Surveyor::new(self.remote.catalog(), self.caller.clone())
     }

@@ -74,7 +74,7 @@ pub fn create_region(layout: &Layout, map: &RegionMap) -> anyhow::Result<()> {
     save_map(layout, map)
 }
 
-/// Writes what a region is made of, whole or not at all.
+/// Atomically writes a region's map of nodes.
 pub fn save_map(layout: &Layout, map: &RegionMap) -> anyhow::Result<()> {
     let path = layout.region_map(&map.region);
     write_secret(&path, &serde_json::to_vec_pretty(map)?)

@@ -1,4 +1,4 @@
-//! The data folder of the mode for tests.
+//! The data folder of test mode.
 //!
 //! Invariant: nothing is removed from a folder that lacks the mark of that mode.
 
@@ -18,7 +18,8 @@ const MARK: &str = "for-tests";
 /// Temporary regions of one user at a time.
 const TEMPORARY_MAX: u32 = 256;
 
-/// Their names are known beforehand, so that commands find them, and the next start clears one that was killed.
+/// The possible temporary data folders. Their names are known beforehand, so that commands find them, and the next start clears
+/// one that was killed.
 fn temporary_folders() -> impl Iterator<Item = Layout> {
     let name =
         |number| std::env::temp_dir().join(format!("quorate-{}-tests-{number}", Uid::effective()));
@@ -86,7 +87,7 @@ pub fn remove_temporary(layout: &Layout) -> anyhow::Result<()> {
     }
 }
 
-/// Refuses a folder of the other mode, and marks a new one of the mode for tests.
+/// Refuses a folder of the other mode, and marks a new one for test mode.
 pub fn claim(layout: &Layout, is_for_tests: bool) -> anyhow::Result<()> {
     let mark = layout.root().join(MARK);
     let name = layout.root().display();

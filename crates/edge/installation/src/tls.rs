@@ -89,7 +89,7 @@ impl CertificateFiles {
         Ok(read)
     }
 
-    /// The certificate's last moment. Fails if a gateway could not use the files.
+    /// The certificate's expiration time. Fails if a gateway could not use the files.
     pub fn expiry(&self) -> anyhow::Result<UnixMillis> {
         let chain =
             crate::ca_bundle::certificates(&self.install(&DoorTls::default(), None)?.chain_pem)?;

@@ -143,7 +143,7 @@ impl CatalogArchiver {
     async fn audit(&self, lease: &Lease) -> anyhow::Result<()> {
         let missing = audit::find_missing(&self.archive, self.catalog.view()).await?;
         if !missing.is_empty() {
-            // If this node's whole archive has just gone, the other nodes have a say first.
+            // If this node's whole archive has just gone, check again against the other nodes' reports first.
             self.state.lock().await.checked_at = None;
             self.step().await?;
             audit::set_aside(&self.catalog, &missing).await?;

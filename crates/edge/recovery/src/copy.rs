@@ -22,7 +22,7 @@ pub(crate) const ROOT: &str = "catalog";
 const HEAD: &[u8] = b"QCAT\x01";
 const COMPRESSION_LEVEL: i32 = 1;
 
-/// A region's catalog at one moment.
+/// A snapshot of a region's catalog.
 #[derive(Serialize, Deserialize)]
 pub struct CatalogCopy {
     /// The region.
@@ -36,7 +36,7 @@ pub struct CatalogCopy {
     pub(crate) token: u64,
     /// The records of backups, compressed.
     backups: Vec<u8>,
-    /// All records, compressed and sealed. Empty while the region has no key.
+    /// All records, compressed and encrypted. Empty while the region has no key.
     encrypted: Vec<u8>,
 }
 
@@ -103,7 +103,7 @@ impl CatalogCopy {
         Ok(Some(postcard::from_bytes(body)?))
     }
 
-    /// The newest whole copy of each history in an archive. An archive without any is an error.
+    /// The newest intact copy of each history in an archive. An archive without any is an error.
     pub async fn newest(archive: &Archive) -> anyhow::Result<Vec<CatalogCopy>> {
         let names = archive.list(Some(&ROOT.parse()?)).await?;
         ensure!(

@@ -1,8 +1,9 @@
-//! Which objects of the archive are sealed, and with which key.
+//! Which objects of the archive are encrypted, and with which key.
 //!
 //! Invariants
-//! - The key is derived from the operator's. A region without that one seals nothing: nobody could open it after a disaster.
-//! - Nothing is sealed before every node reads sealed objects.
+//! - The key is derived from the operator's. A region without that one encrypts nothing: nobody could decrypt it after a
+//!   disaster.
+//! - Nothing is encrypted before every node can read encrypted objects.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use crate::objects::names;
 use crate::services::{Listed, SERVICES, listed};
 
 const POLL_EVERY: Duration = Duration::from_secs(10);
-/// Requests to a bucket cost money.
+/// Retry backoff. It is long because requests to a bucket cost money.
 const RETRY_AFTER: Duration = Duration::from_secs(300);
 const SUBJECT: &str = "unsealed backups";
 
@@ -30,7 +31,7 @@ const SUBJECT: &str = "unsealed backups";
 pub struct RegionKeys(pub View);
 
 impl RegionKeys {
-    /// The key for new objects, once the region seals any.
+    /// The key for new objects, once the region encrypts any.
     pub(crate) fn current(&self) -> Result<Option<Key>, CatalogError> {
         let all_read = self
             .0
@@ -53,7 +54,7 @@ impl RegionKeys {
                 return Ok(None);
             }
         }
-        // A copy of the catalog has a seal of its own, around all but the list of backups.
+        // A catalog backup has its own encryption, which covers all but the list of backups.
         Ok(self
             .current()?
             .filter(|_| name.split('/').next() != Some(ROOT)))
@@ -71,7 +72,7 @@ impl Keys for RegionKeys {
     }
 }
 
-/// The keys of the objects of those regions whose copies the operator's key opens.
+/// The keys of the objects of those regions whose copies the operator's key decrypts.
 pub fn keys_of_copies(copies: &[CatalogCopy], key: &Key) -> anyhow::Result<Vec<Key>> {
     let mut keys = Vec::new();
     for copy in copies.iter().filter(|copy| copy.opens_with(key)) {
@@ -85,7 +86,7 @@ pub fn keys_of_copies(copies: &[CatalogCopy], key: &Key) -> anyhow::Result<Vec<K
     Ok(keys)
 }
 
-/// The backups in which no unsealed object was found. They are not looked at again.
+/// The backups found to be fully encrypted. They are not checked again.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 struct EncryptedBackups(BTreeSet<String>);
 
@@ -94,8 +95,8 @@ impl Record for EncryptedBackups {
     const VERSION: u32 = 1;
 }
 
-/// Seals the backups of encrypted resources that were stored unsealed, while `voter` leads: those of an older release, and those
-/// that an encrypted copy shares with its source. Works until the future is dropped.
+/// Encrypts the backups of encrypted resources that were stored unencrypted, while `voter` leads: those of an older release, and
+/// those that an encrypted copy shares with its source. Works until the future is dropped.
 pub async fn encrypt_old_backups(archive: Archive, voter: Arc<Replica>, lease: Lease) {
     let catalog = voter.catalog();
     let mut settled_at = None;
@@ -176,7 +177,7 @@ fn identity_of(Listed { kind, backup, .. }: &Listed) -> String {
     format!("{kind}/{}/{taken_at}", backup.id)
 }
 
-/// Whether all its objects were sealed already.
+/// Encrypts a backup's objects. Returns whether all were already encrypted.
 async fn encrypt_backup(
     archive: &Archive,
     listed: &Listed,

@@ -1,4 +1,4 @@
-//! Shuts lost nodes out for good, and gives their successors an identity.
+//! Fences lost nodes permanently, and gives their successors an identity.
 
 use std::path::Path;
 

@@ -1,7 +1,7 @@
 //! The archive's key, which the operator keeps.
 //!
-//! Nodes get only a key that is derived from it, and seal the catalog's copies with that. The certificate authority is sealed with
-//! another one before it enters the catalog, so no node can read it.
+//! Nodes get only a key that is derived from it, and encrypt the catalog's copies with that. The certificate authority is
+//! encrypted with another one before it enters the catalog, so no node can read it.
 
 use std::fs::Permissions;
 use std::io::{ErrorKind, Read};
@@ -27,9 +27,9 @@ const KEY_FILE_BYTES_MAX: u64 = 4_096;
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct ArchiveEncryption {
     pub(crate) key: Key,
-    /// A sealed [`Office`], in hexadecimal digits.
+    /// An encrypted [`Office`], in hexadecimal digits.
     office: String,
-    /// The keys before this one. Objects may still be sealed with them.
+    /// The keys before this one. Objects may still be encrypted with them.
     #[serde(default)]
     former: Vec<Key>,
 }
@@ -97,7 +97,7 @@ pub fn read_key(path: &Path) -> anyhow::Result<Key> {
     read().with_context(|| format!("cannot read the archive's key from {}", path.display()))
 }
 
-/// Has a region seal its catalog's copies with the data folder's key, which is made if it is missing.
+/// Has a region encrypt its catalog's copies with the data folder's key, which is made if it is missing.
 pub async fn protect(layout: &Layout, region: &GatewayRegion) -> anyhow::Result<()> {
     let office = Office {
         ca: load_ca(layout, region.name())?,

@@ -46,7 +46,7 @@ const HARMLESS: [&str; 7] = [
 pub struct RestoreOptions {
     /// The archive's key.
     pub key: Key,
-    /// This host's, for the new nodes.
+    /// This host's root keys, for the new nodes.
     pub root_keys: RootKeys,
     /// The histories to restore; each region's last one if empty.
     pub histories: Vec<String>,
@@ -63,7 +63,7 @@ pub struct RestoreOptions {
 pub struct Restoration {
     /// The region.
     pub region: RegionName,
-    /// The moment of its catalog's copy.
+    /// The timestamp of the catalog's backup.
     pub as_of: UnixMillis,
     /// Whether its nodes run on this machine.
     pub is_local: bool,
@@ -89,7 +89,7 @@ impl Restoration {
         notes.filter(|note| note.exists()).map(read).collect()
     }
 
-    /// Ends it.
+    /// Marks the restore as finished.
     pub fn finish(&self, layout: &Layout) -> std::io::Result<()> {
         std::fs::remove_file(note_of(layout, &self.region))
     }
@@ -103,7 +103,7 @@ struct Plan {
     directory: Directory,
 }
 
-/// Lays out the regions that the key opens, in an empty data folder. The archive is only read.
+/// Lays out the regions whose backups the key decrypts, in an empty data folder. The archive is only read.
 pub async fn lay_out(
     layout: &Layout,
     archive: &Archive,

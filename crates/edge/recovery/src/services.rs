@@ -49,12 +49,12 @@ pub struct Listed {
     pub(crate) service: Service,
 }
 
-/// One resource's fate, with its kind.
+/// One resource's expected recovery outcome, with its kind.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Outlook {
     /// As in `instance`.
     pub kind: String,
-    /// The fate.
+    /// The expected outcome of the recovery.
     #[serde(flatten)]
     pub fate: Fate,
 }
@@ -66,7 +66,7 @@ impl Outlook {
             .find(|service| service.kind() == self.kind)
     }
 
-    /// How far the resource is.
+    /// The resource's recovery progress.
     pub fn comeback(&self, catalog: &Draft) -> Result<Comeback, CatalogError> {
         let unknown = Ok(Comeback::Failed(None));
         self.service()

@@ -23,7 +23,7 @@ const MAP_TYPE_SOCKHASH: u32 = 18;
 const PROG_TYPE_SK_LOOKUP: u32 = 30;
 const ATTACH_SK_LOOKUP: u32 = 36;
 
-/// Endpoints that can be led at a time.
+/// Maximum endpoints that can be steered at a time.
 const ENTRIES_MAX: u32 = 4_096;
 
 #[repr(C)]

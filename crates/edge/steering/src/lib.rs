@@ -37,7 +37,7 @@ impl Steering {
     /// Attaches the program, and tries once whether the kernel does all that is needed.
     ///
     /// # Errors
-    /// Whatever the kernel says: that this process may not, or that it does not know how.
+    /// The kernel's error: permission denied, or no support.
     pub fn start() -> io::Result<Steering> {
         let map = bpf::make_map()?;
         let program = bpf::load_program(map.as_fd())?;
@@ -53,7 +53,7 @@ impl Steering {
     /// Has new connections to `at` reach this listening socket, until it is closed.
     ///
     /// # Errors
-    /// Whatever the kernel says, as of a socket that does not listen.
+    /// The kernel's error, as for a socket that is not listening.
     pub fn lead(&self, at: SocketAddrV4, listener: BorrowedFd<'_>) -> io::Result<()> {
         bpf::insert(self.map.as_fd(), at, listener)
     }
@@ -61,7 +61,7 @@ impl Steering {
     /// Has new connections to `at` reach whoever listens there.
     ///
     /// # Errors
-    /// Whatever the kernel says; none when nobody was led there.
+    /// The kernel's error. An address that was not steered is no error.
     pub fn release(&self, at: SocketAddrV4) -> io::Result<()> {
         match bpf::remove(self.map.as_fd(), at) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),

@@ -18,7 +18,7 @@ static SEEN: Mutex<BTreeMap<i32, BTreeMap<u64, i32>>> = Mutex::new(BTreeMap::new
 /// The socket that listens on `at` in this network, taken from the process that has it; none when there is none.
 ///
 /// # Errors
-/// When this process may not look at that one.
+/// When this process may not inspect the socket's process.
 pub fn find_listener(at: SocketAddrV4) -> io::Result<Option<OwnedFd>> {
     let Some(inode) = sockets::listener(at)? else {
         return Ok(None);

@@ -1,4 +1,4 @@
-//! What the kernel knows of TCP's sockets in this network, and how it cuts connections (`sock_diag(7)`).
+//! Lists and destroys the TCP sockets of this network namespace (`sock_diag(7)`).
 
 use std::fs::File;
 use std::io;
@@ -18,21 +18,21 @@ use netlink_packet_sock_diag::{SockDiagDestroy, SockDiagMessage};
 use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use netlink_sys::{Socket, SocketAddr};
 
-/// Room for one answer of the kernel, which has many sockets.
+/// Buffer size for one response of the kernel, which lists many sockets.
 const ANSWER_BYTES: usize = 64 << 10;
 
 /// The server's side of a connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Connection {
     id: SocketId,
-    /// Whose it is.
+    /// The socket's owner.
     pub owner: Owner,
 }
 
-/// Whose the server's side of a connection is.
+/// The owner of a connection's server-side socket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Owner {
-    /// The server has not taken it yet.
+    /// The server has not accepted it yet.
     Nobody,
     /// A process of this user has it.
     User(u32),
@@ -80,7 +80,7 @@ pub fn cut(connection: &Connection) -> io::Result<()> {
     }
 }
 
-/// The number of the socket that listens on `at`.
+/// The inode of the socket that listens on `at`.
 pub(super) fn listener(at: SocketAddrV4) -> io::Result<Option<u64>> {
     let listening = sockets(StateFlags::LISTEN, at)?;
     Ok(listening.first().map(|socket| socket.header.inode.into()))

@@ -30,10 +30,10 @@ pub use cloudwatch::record_status;
 pub use disks::report_disk;
 pub use resources::Resource;
 
-/// Time between two questions to a region's leader.
+/// Interval for polling a region's leader.
 const REFRESH_EVERY: Duration = Duration::from_secs(5);
 
-/// A page that was not read for so long is nobody's.
+/// The metrics page counts as unused if it was not scraped for this long.
 const READ_WITHIN: Duration = Duration::from_secs(90);
 
 /// The sources of the metrics page.
@@ -227,7 +227,7 @@ fn region_families(page: &mut String, regions: &BTreeMap<RegionName, RegionStatu
     }
 }
 
-/// A figure of a member, where it has it.
+/// Extracts one metric from a member's status, if it has it.
 type Pick = fn(&ResourceStatus) -> Option<u64>;
 
 const MEMBER_FAMILIES: [(&str, &str, Pick); 5] = [

@@ -1,4 +1,4 @@
-//! Ports for servers that are started a moment later, by another process or task.
+//! Reserves ports for servers that another process or task starts shortly afterwards.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};

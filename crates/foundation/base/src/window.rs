@@ -67,7 +67,7 @@ impl WindowHour {
     }
 }
 
-/// What is wrong with a pair of windows.
+/// Why a pair of backup and maintenance windows is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WindowFault {
     /// The daily one has another form, or is too short.
@@ -90,7 +90,7 @@ struct Span {
 /// case, with two digits for each hour.
 ///
 /// # Errors
-/// What is wrong first.
+/// The first fault found.
 pub fn check_windows(
     daily: &str,
     weekly: &str,

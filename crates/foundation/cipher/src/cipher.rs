@@ -15,7 +15,7 @@ use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, Tag, UnboundKe
 
 use crate::key::{EncryptionError, Key};
 
-/// The bytes that sealing adds to a message.
+/// The bytes that encryption adds to a message.
 pub const TRAILER_BYTES: usize = 32;
 const FORMAT: u8 = 0xe5;
 const SALT_END: usize = 13;
@@ -25,9 +25,9 @@ const CACHED_KEYS_MAX: usize = 4_096;
 
 pub(crate) type Trailer = [u8; TRAILER_BYTES];
 
-/// Seals and opens messages with one key. Cheap to clone.
+/// Encrypts and decrypts messages with one key. Cheap to clone.
 ///
-/// Each message has a `context`, such as the key of its row. It is not stored, and the message opens only with it.
+/// Each message has a `context`, such as the key of its row. It is not stored, and the message decrypts only with it.
 #[derive(Clone)]
 pub struct Cipher(Arc<Inner>);
 
@@ -71,7 +71,7 @@ impl Cipher {
         out
     }
 
-    /// Seals the message that `write` appends to `out`, where it lies.
+    /// Encrypts in place the message that `write` appends to `out`.
     pub fn encrypt_onto(
         &self,
         out: &mut Vec<u8>,
@@ -85,10 +85,10 @@ impl Cipher {
         trailer.copy_from_slice(&self.encrypt_in_place(context, message));
     }
 
-    /// The message that was sealed.
+    /// Authenticates and decrypts a message.
     ///
     /// # Errors
-    /// [`SealError::DoesNotOpen`].
+    /// [`EncryptionError::DoesNotOpen`].
     pub fn decrypt(&self, context: &[u8], encrypted: &[u8]) -> Result<Vec<u8>, EncryptionError> {
         let (trailer, message) = encrypted
             .split_first_chunk()

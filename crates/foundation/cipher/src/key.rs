@@ -1,9 +1,9 @@
-//! A key, and the bytes that it seals.
+//! An encryption key, and its ciphertext format.
 //!
 //! ```text
 //! [format 1] [salt 32] [ChaCha20-Poly1305 of the bytes, with its tag]
 //! ```
-//! Each message has a key of its own, HMAC-SHA-256 of its salt. So one nonce serves all, and a key seals any number of them.
+//! Each message has a key of its own, HMAC-SHA-256 of its salt. So one nonce serves all, and a key encrypts any number of them.
 
 use std::fmt;
 use std::str::FromStr;
@@ -19,13 +19,13 @@ const TEXT_PREFIX: &str = "quorate-key-1.";
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Key(pub(crate) [u8; 32]);
 
-/// Why a key or sealed bytes cannot be used.
+/// Why a key or a ciphertext cannot be used.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EncryptionError {
     /// The text is no key.
     #[error("this is not a key: a key is `{TEXT_PREFIX}` and 64 hexadecimal digits")]
     NoKey,
-    /// The bytes were sealed with another key, or changed since.
+    /// The bytes were encrypted with another key, or changed since.
     #[error("the key does not open it")]
     DoesNotOpen,
 }
@@ -73,10 +73,10 @@ impl Key {
         [&[FORMAT][..], &salt, &bytes].concat()
     }
 
-    /// The bytes that were sealed.
+    /// Authenticates and decrypts bytes.
     ///
     /// # Errors
-    /// [`SealError::DoesNotOpen`].
+    /// [`EncryptionError::DoesNotOpen`].
     pub fn decrypt(&self, encrypted: &[u8]) -> Result<Vec<u8>, EncryptionError> {
         let parts = encrypted
             .strip_prefix(&[FORMAT])

@@ -1,6 +1,6 @@
-//! Keys, and bytes that only their key opens.
+//! Keys and authenticated encryption.
 //!
-//! Owns the cipher and the form of sealed bytes. Must not know what it seals, or who keeps a key.
+//! Owns the cipher and the ciphertext format. Must not know what it encrypts, or who keeps a key.
 
 mod cipher;
 mod key;

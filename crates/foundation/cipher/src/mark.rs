@@ -1,7 +1,7 @@
-//! The empty file in a store's folder whose name says which key seals the store.
+//! The empty file in a store's folder whose name says which key encrypts the store.
 //!
-//! It is `sealing-ID` while bytes of an older release may lie there unsealed, and `sealed-ID` afterwards.
-//! Without it, a wrong key would look like damage.
+//! It is `sealing-ID` while bytes of an older release may lie there unencrypted, and `sealed-ID` afterwards. Without it, a wrong
+//! key would look like damage.
 
 use std::fs::{self, File};
 use std::io;
@@ -12,7 +12,7 @@ use crate::cipher::Cipher;
 const BEGUN: &str = "sealing-";
 const COMPLETE: &str = "sealed-";
 
-/// The mark of one folder.
+/// The marker file that records a folder's encryption key id and progress.
 #[derive(Debug)]
 pub struct EncryptionMark {
     folder: PathBuf,
@@ -47,7 +47,7 @@ impl EncryptionMark {
         Ok(mark)
     }
 
-    /// The id of the key that seals a folder, if one does.
+    /// The id of the key that encrypts a folder, if one does.
     ///
     /// # Errors
     /// If the folder is there and cannot be read.
@@ -67,13 +67,13 @@ impl EncryptionMark {
         Ok(None)
     }
 
-    /// Whether everything in the folder is sealed.
+    /// Whether everything in the folder is encrypted.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.path(COMPLETE).exists()
     }
 
-    /// Notes that it is. If a crash undoes this, the store is only checked again.
+    /// Records that the folder is fully encrypted. If a crash undoes this, the store is only checked again.
     ///
     /// # Errors
     /// If the folder cannot be written.

@@ -83,7 +83,8 @@ impl Read for Stretch {
     }
 }
 
-/// Pages of one size at numbered places of a file. Their seals stay in memory, so that pages keep the disk's alignment.
+/// Encrypted fixed-size pages in numbered slots of a file. Their nonces and tags stay in memory, so that pages keep the disk's
+/// alignment.
 pub struct ScratchPages {
     file: File,
     cipher: Cipher,

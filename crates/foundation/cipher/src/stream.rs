@@ -1,9 +1,10 @@
-//! Sealed streams.
+//! Encrypted streams.
 //!
 //! ```text
 //! frame  [length 4] [sealed bytes]
 //! ```
-//! A frame's offset is its context, so frames cannot change places. The content has to tell whether whole frames are missing at the end.
+//! A frame's offset is its associated data, so frames cannot be reordered. The content has to tell whether whole frames are
+//! missing at the end.
 
 use std::io::{self, BufRead, Read, Write};
 
@@ -12,7 +13,7 @@ use crate::key::EncryptionError;
 
 const FRAME_BYTES_MAX: usize = 256 << 10;
 
-/// Makes one frame of each write, so small writes want a buffer in front of it.
+/// Encrypts each write as one frame, so small writes want a buffer in front of it.
 #[derive(Debug)]
 pub struct EncryptingWriter<W> {
     pub(crate) to: W,
@@ -52,7 +53,7 @@ impl<W: Write> Write for EncryptingWriter<W> {
     }
 }
 
-/// Reads the stream of a [`SealedWriter`].
+/// Reads the stream of a [`EncryptingWriter`].
 pub struct DecryptingReader<R> {
     from: R,
     cipher: Cipher,

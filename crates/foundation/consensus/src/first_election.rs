@@ -91,7 +91,7 @@ impl FirstElection {
         F: Future<Output = Result<VoteResponse<VoterId>, E>>,
     {
         let mut answer = ask().await;
-        // Voters often start moments apart.
+        // Voters often start at slightly different times.
         while !self.note(peer, own_last, answer.as_ref().ok()) {
             sleep(POLL_EVERY).await;
             answer = ask().await;

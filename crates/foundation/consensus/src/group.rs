@@ -21,7 +21,7 @@ use crate::types::{Raft, Voter, VoterId};
 
 /// Entries between two snapshots.
 const SNAPSHOT_EVERY_ENTRIES: u64 = 2_000;
-/// Entries kept below a snapshot, so that a voter that was away a moment needs no snapshot.
+/// Entries kept below a snapshot, so that a voter that was briefly down needs no snapshot.
 const KEEP_ENTRIES: u64 = 500;
 /// Most entries of one message: a follower that is slow has to take it in before its leader sends it again.
 const ENTRIES_AT_ONCE: u64 = 64;
@@ -30,7 +30,7 @@ const ENTRIES_AT_ONCE: u64 = 64;
 const NEWS_DELAY: Duration = Duration::from_millis(20);
 /// Time for one voter to be elected before the next one asks.
 const VOTE_TURN: Duration = Duration::from_millis(150);
-/// The same for a new group, whose log is empty.
+/// Time for one voter of a new group to be elected before the next one campaigns.
 const FOUNDER_TURN: Duration = Duration::from_millis(30);
 
 /// Timing of a group, and how its voter starts.
@@ -44,7 +44,7 @@ pub struct GroupConfig {
     pub election_ms_max: u64,
     /// Whether this voter has set a log aside. It then founds no group, and lets no other voter found one.
     pub had_log: bool,
-    /// Seals its log.
+    /// Encrypts the voter's log.
     pub cipher: Cipher,
 }
 
@@ -80,7 +80,7 @@ pub struct Leadership {
     pub leader: Option<VoterId>,
     /// The term, to tell one leadership from the next.
     pub term: u64,
-    /// Whether this voter is it.
+    /// Whether this voter is the leader.
     pub own: bool,
 }
 
@@ -144,7 +144,7 @@ impl Group {
         })
     }
 
-    /// Answers the messages of the group's other voters.
+    /// Registers the RPC handlers for the group's other voters.
     pub fn route(&self, router: &mut Router) {
         route(
             &self.raft,
@@ -267,7 +267,7 @@ impl Group {
         voters.filter(|id| *id != self.own).collect()
     }
 
-    /// Who leads, as far as this voter knows: not confirmed.
+    /// The leader as this voter knows it, not confirmed by a quorum.
     #[must_use]
     pub fn leadership(&self) -> Leadership {
         let metrics = self.raft.metrics();

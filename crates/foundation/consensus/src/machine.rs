@@ -1,4 +1,4 @@
-//! What the log's commands are applied to, and how its state is kept in snapshots.
+//! The state machine of a single Raft group, and its snapshots.
 
 use std::io::Cursor;
 use std::sync::Arc;
@@ -24,8 +24,8 @@ pub trait StateMachine: Send + Sync + 'static {
     fn restore(&self, snapshot: &[u8]) -> Result<(), String>;
 }
 
-/// The state machine with what openraft wants to know of it. The state itself is in memory; after a
-/// start it is the newest snapshot and the log above it.
+/// Adapts the state machine to openraft. The state itself is in memory; after a start it is the newest snapshot and the log above
+/// it.
 pub(crate) struct Applied {
     machine: Arc<dyn StateMachine>,
     store: LogStore,
@@ -133,7 +133,7 @@ impl RaftStateMachine<Types> for Applied {
     }
 }
 
-/// A snapshot taken at one moment, to be written out.
+/// A consistent snapshot, ready to be written out.
 pub(crate) struct Builder {
     meta: SnapshotMeta,
     data: Vec<u8>,

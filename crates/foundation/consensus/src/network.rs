@@ -35,7 +35,7 @@ pub(crate) struct Network {
     pub(crate) first_election: Arc<FirstElection>,
 }
 
-/// The way to one peer.
+/// The RPC client for one peer.
 pub(crate) struct Peer {
     first_election: Arc<FirstElection>,
     caller: Arc<Caller>,

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::NodeId;
 
-/// What a process sent before it ended may be read this much later, on a busy machine: that does not make it alive.
+/// A dead process's messages may arrive this late on a busy machine, so within this time they do not prove it alive.
 pub const ON_ITS_WAY: Duration = Duration::from_millis(500);
 
 /// A voter's number in Raft messages, unique to its node within the region.

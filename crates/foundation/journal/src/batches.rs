@@ -22,23 +22,23 @@ const ITEM_HEADER_BYTES: usize = 20;
 /// Bytes of a batch before its first item.
 const START_BYTES: usize = 13;
 
-/// What is read of a journal at once.
+/// The read buffer size for a journal.
 pub(crate) const BUFFER_BYTES: usize = 256 << 10;
 
-/// Numbers that one journal spans at most.
+/// Maximum span of sequence numbers in one journal.
 const SEQNOS_MAX: u64 = 1 << 32;
 
-/// What stands where a batch could.
+/// The result of parsing at a batch boundary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Found {
-    /// A batch with a sound checksum.
+    /// A batch with a valid checksum.
     Batch { seqno: u64, bytes: u64 },
-    /// No whole batch; its number, where one begins.
+    /// No complete batch. Holds the sequence number if one begins here.
     Nothing { seqno: Option<u64> },
 }
 
-/// Tells where each whole batch of a journal begins, and its number. Gives back where the last one ends, and the number of the
-/// one behind that is not whole, if it can be read.
+/// Reports the offset and sequence number of each complete batch. Returns the end of the last one, and the sequence number of a
+/// following torn batch, if readable.
 ///
 /// # Errors
 /// When the journal cannot be read.
@@ -143,7 +143,7 @@ pub(crate) fn first_batch_in(bytes: &[u8], after: u64) -> Option<u64> {
         let rest = &bytes[at..];
         at += 1;
         let seqno = number(&rest[5..]);
-        // What is no batch is mostly told by a number that cannot be.
+        // An implausible sequence number rules out most false matches.
         if rest[0] != START || !(after..after.saturating_add(SEQNOS_MAX)).contains(&seqno) {
             continue;
         }

@@ -1,4 +1,4 @@
-//! Tells damage from other failures, and notes it in the file `damaged` of the database's folder.
+//! Distinguishes corruption from other failures, and records it in the file `damaged` of the database's folder.
 
 use std::io;
 use std::path::Path;
@@ -25,8 +25,8 @@ pub(crate) fn damaged(why: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why)
 }
 
-/// The error in words, if it is one of the files' contents. A full or failing disk, missing rights and other formats are not: they
-/// may strike all copies at once, and pass.
+/// The error's message, if it is corruption. A full or failing disk, missing permissions and other formats are not: they may
+/// strike all copies at once, and pass.
 pub(crate) fn damage_of(error: &fjall::Error) -> Option<String> {
     match error {
         fjall::Error::Io(error) | fjall::Error::Storage(fjall::LsmError::Io(error)) => {

@@ -1,4 +1,4 @@
-//! A fjall database that is synced by ourselves.
+//! A fjall database whose fsyncs this crate performs itself.
 
 use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -59,7 +59,7 @@ impl Database {
     /// Makes everything durable that was committed before the call. Blocks.
     ///
     /// # Errors
-    /// When that cannot be said. It then fails for good: what a failed sync has left behind nobody knows.
+    /// When durability cannot be confirmed. The failure is permanent, because the state after a failed fsync is unknown.
     pub fn sync(&self) -> fjall::Result<()> {
         self.syncs.sync(&self.db)
     }
@@ -73,7 +73,7 @@ impl Deref for Database {
     }
 }
 
-/// How much more the disk of a folder takes.
+/// The free space on a folder's disk.
 ///
 /// # Errors
 /// When the folder cannot be asked about.

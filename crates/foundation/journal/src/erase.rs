@@ -20,7 +20,7 @@ impl Database {
     /// Rewrites the files of the database in `folder`, and returns once the old ones are gone. Reads and writes go on meanwhile.
     ///
     /// # Errors
-    /// If the disk lacks the room, or a reader keeps the old files.
+    /// If the disk lacks the space, or a reader keeps the old files.
     pub fn erase_old_values(&self, folder: &Path) -> fjall::Result<()> {
         self.check_space(folder, 1)?;
         let keyspaces = self.all_keyspaces()?;
@@ -52,7 +52,7 @@ impl Database {
             .collect()
     }
 
-    /// Refuses work that could fill the disk: it must take so many more copies of the database.
+    /// Refuses work that could fill the disk: it needs space for this many more copies of the database.
     pub(crate) fn check_space(&self, folder: &Path, copies: u64) -> fjall::Result<()> {
         let needed = self.disk_space()? * copies + 4 * JOURNAL_BYTES as u64;
         if free_bytes(folder)? < needed {

@@ -1,4 +1,4 @@
-//! The look at a database's journals before fjall reads them.
+//! Checks a database's journals before fjall reads them.
 //!
 //! fjall cuts a journal off at the first thing that it cannot read, synced or not, and refuses to start when a torn batch has
 //! kept its end. Here both are told apart: what was never synced may be torn in any way, since pages reach the disk in any
@@ -56,7 +56,7 @@ pub(crate) fn inspect(folder: &Path) -> fjall::Result<()> {
     };
     match lock.try_lock() {
         Ok(()) => {}
-        // fjall waits for a moment, and says so.
+        // fjall itself waits briefly for the lock, and reports the error.
         Err(std::fs::TryLockError::WouldBlock) => return Ok(()),
         Err(std::fs::TryLockError::Error(e)) => return Err(e.into()),
     }
@@ -112,7 +112,7 @@ pub(crate) fn check_journals(folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Looks at one journal that follows the batch `last`; its own last batch.
+/// Checks one journal that follows the batch `last`, and returns its own last batch.
 fn inspect_journal(
     path: &Path,
     is_newest: bool,
@@ -191,8 +191,8 @@ fn make_durable(journal: &File, unsynced: Range<u64>) -> io::Result<()> {
     journal.sync_all()
 }
 
-/// Whether what is not whole was synced, so that it is no torn end. `torn` is the number of the batch that is not whole, where
-/// it can be read, `later` that of the first whole one behind it, `synced` that below which all were synced, where it is known.
+/// Whether an incomplete batch had been synced, so that it is corruption and not a torn write. `torn` is its sequence number, if
+/// readable, and `later` that of the next complete batch. All batches below `synced` were synced, if that is known.
 fn is_damage(torn: Option<u64>, later: Option<u64>, synced: Option<u64>) -> bool {
     match synced {
         Some(synced) => torn.into_iter().chain(later).any(|seqno| seqno < synced),
@@ -201,8 +201,8 @@ fn is_damage(torn: Option<u64>, later: Option<u64>, synced: Option<u64>) -> bool
     }
 }
 
-/// What is written behind a place, without the zeros that a journal is made with: fjall makes it 64 MiB long, and nothing of
-/// that is on disk until it is written, so it need not be read.
+/// Reads the bytes after an offset, without the preallocated zeros. fjall creates a journal as a sparse file of 64 MiB, whose
+/// holes need not be read.
 fn written_after(file: &mut File, at: u64) -> io::Result<Vec<u8>> {
     let mut rest = Vec::new();
     let mut chunk = vec![0; BUFFER_BYTES];
@@ -218,7 +218,7 @@ fn written_after(file: &mut File, at: u64) -> io::Result<Vec<u8>> {
     Ok(rest)
 }
 
-/// Goes to the next place from `from` on that is on disk; none when there is none.
+/// Seeks to the next allocated data at or after `from`, if any.
 fn next_data(file: &File, from: u64) -> io::Result<Option<u64>> {
     let from = i64::try_from(from).map_err(io::Error::other)?;
     match lseek(file, from, Whence::SeekData) {

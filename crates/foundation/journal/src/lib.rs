@@ -1,4 +1,4 @@
-//! Databases of rows that say what is on disk, and nothing else: fjall, with syncs and a look at its journals of our own.
+//! fjall databases with trustworthy durability: this crate adds its own fsyncs and journal checks.
 //!
 //! Owns when a database counts as synced, and what becomes of a journal that a power cut tore. Must not know what rows mean.
 //!

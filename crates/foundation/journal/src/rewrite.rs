@@ -1,7 +1,7 @@
-//! Writing again what a file already has.
+//! Rewrites a file's existing bytes, to make its cached pages dirty again.
 //!
-//! When Linux cannot write pages back, it says so once and takes them for written. They are read as before, though the disk
-//! never got them. Written again, they count as changed, and the next sync tells of them.
+//! After a failed writeback, Linux reports the error once and marks the pages clean. They stay readable though the disk lacks
+//! them. Rewriting makes them dirty, so the next fsync covers them.
 
 use std::fs::File;
 use std::io;

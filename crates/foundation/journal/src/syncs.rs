@@ -1,8 +1,9 @@
-//! Syncs that fjall's own cannot hide a failure from.
+//! Fsyncs whose failures fjall's own background fsyncs cannot mask.
 //!
 //! fjall's workers sync the journal, too. Linux reports that written pages were lost once for each open file: a worker that is
-//! told leaves nothing for the next sync of the same file, and marks the database as poisoned only after it has let others go
-//! on. So journals are opened here once more, and each failure is reported here as well. What came before that is written again.
+//! told leaves nothing for the next sync of the same file, and marks the database as poisoned only after it has let others go on.
+//! So journals are opened here once more, and each failure is reported here as well. Data from before the reopening is written
+//! again.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -122,7 +123,7 @@ impl State {
             let Some((next, file)) = open_next(folder, *newest, file)? else {
                 break;
             };
-            // That something was lost before may have been told to fjall alone.
+            // An earlier write error may have been reported only to fjall.
             let (end, _) = whole_batches(&file, |_, _| {})?;
             rewrite(&file, 0..end)?;
             self.open.insert(next, file);
@@ -148,7 +149,7 @@ fn open_next(folder: &Path, newest: u64, file: &File) -> io::Result<Option<(u64,
         if let Some(next) = open(newest + 1)? {
             return Ok(Some(next));
         }
-        // Looked at last: while it is there, none that followed it has gone.
+        // Checked last: while this journal exists, no later one has been removed.
         if file.metadata()?.nlink() > 0 {
             return Ok(None);
         }

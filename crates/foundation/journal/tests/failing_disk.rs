@@ -1,4 +1,4 @@
-//! A disk that loses writes, once: a file system in a file that has no room to grow for a while. As root, with loop devices.
+//! A disk that loses writes, once: a file system in a file that has no space to grow for a while. As root, with loop devices.
 
 #![allow(clippy::unwrap_used)]
 
@@ -50,7 +50,7 @@ impl Disk {
         self.below.path().join("disk")
     }
 
-    /// Takes the room that the disk would need for what is written next.
+    /// Uses up the space that the disk would need for the next writes.
     fn fail(&self) {
         let filler = std::fs::File::create(self.below.path().join("filler")).unwrap();
         let block = vec![1; 4096];

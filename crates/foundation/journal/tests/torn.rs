@@ -72,7 +72,7 @@ fn a_batch_torn_inside_a_value_is_cut_off_when_it_was_never_synced() {
         tear(folder.path(), 4, by);
         assert!(fjall::Database::builder(folder.path()).open().is_err());
         assert_eq!(found(folder.path()), [0, 1, 2, 3]);
-        // What is written then follows what is sound.
+        // Later writes follow the intact batches.
         written(folder.path(), 6, 6);
         assert_eq!(found(folder.path()), [0, 1, 2, 3, 4, 5]);
     }

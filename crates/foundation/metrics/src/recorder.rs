@@ -94,7 +94,7 @@ impl Recorder {
         }
     }
 
-    /// Adds samples to the period that starts at `at_s`. False if there is no room.
+    /// Adds samples to the period that starts at `at_s`. False if the recorder is full.
     pub fn add(&self, metric: Metric, unit: &'static str, at_s: u64, samples: &Summary) -> bool {
         self.change((metric, at_s), unit, |open| open.summary.add(samples))
     }

@@ -64,7 +64,7 @@ impl Series {
         }
     }
 
-    /// Takes in another copy. The newest point's unit holds.
+    /// Merges another copy. The newest point's unit holds.
     pub fn merge(&mut self, other: Series) {
         if (other.newest_s(), &other.unit) > (self.newest_s(), &self.unit) {
             self.unit = other.unit;
@@ -79,12 +79,12 @@ impl Series {
 }
 
 impl Batch {
-    /// Takes in a copy of one series.
+    /// Merges a copy of one series.
     pub fn put(&mut self, metric: Metric, series: Series) {
         self.0.entry(metric).or_default().merge(series);
     }
 
-    /// Takes in another copy.
+    /// Merges another copy.
     pub fn merge(&mut self, other: Batch) {
         other
             .0

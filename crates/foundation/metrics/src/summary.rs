@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// Bins for each power of two.
 const BINS_PER_DOUBLING: f64 = 36.0;
 
-/// Some samples.
+/// Summary statistics of a set of samples.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Summary {
     /// Their number.

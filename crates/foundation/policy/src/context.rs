@@ -12,7 +12,7 @@ use crate::permissions::{Circumstances, Permissions, Principal};
 enum Source {
     /// [`Need::keys`].
     Request,
-    /// [`Rights::keys`].
+    /// [`Permissions::keys`].
     Caller,
     Account,
     CalledVia,
@@ -130,7 +130,7 @@ impl Key {
     }
 }
 
-/// One need of one call.
+/// The context for evaluating one required permission of one call.
 pub(crate) struct Facts<'a> {
     pub(crate) permissions: &'a Permissions,
     pub(crate) need: &'a Need,

@@ -17,7 +17,7 @@ pub enum Layer {
     Session,
 }
 
-/// Why a need is not met.
+/// Why a required permission is denied.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Denial {
     pub(crate) caller: String,

@@ -1,4 +1,4 @@
-//! The grammar of a policy. Every element is either judged or refused.
+//! The grammar of a policy. Every element is either evaluated or refused.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -64,7 +64,7 @@ pub(crate) struct Statement {
     pub(crate) denies: bool,
     /// Only those under `AWS`: no caller is a service or a federated user.
     pub(crate) principals: Option<Listed<String>>,
-    /// In small letters.
+    /// The action patterns, in lower case.
     pub(crate) actions: Listed<Vec<u8>>,
     pub(crate) resources: Option<Listed<Pattern>>,
     pub(crate) conditions: Vec<Condition>,
@@ -74,7 +74,7 @@ impl Policy {
     /// Parses a document.
     ///
     /// # Errors
-    /// It breaks IAM's grammar, or has an element, an operator or a condition key that cannot be judged.
+    /// It breaks IAM's grammar, or has an element, an operator or a condition key that cannot be evaluated.
     pub fn parse(text: &str, kind: Kind) -> Result<Policy, Malformed> {
         require(text.len() <= BYTES_MAX, "The policy is too large.")?;
         let root = strict_json::parse(text)
@@ -99,7 +99,7 @@ impl Policy {
             )?;
             statements.push(statement);
         }
-        // A table's policy may be empty: released versions take one, and it changes nobody's rights.
+        // A table's policy may be empty: released versions take one, and it changes nobody's permissions.
         require(
             kind == Kind::Resource || !statements.is_empty(),
             "The policy has no statement.",
@@ -119,7 +119,7 @@ impl Policy {
         })
     }
 
-    /// Parses a document that is already stored. One that cannot be judged denies everything, and its refusals say why.
+    /// Parses a document that is already stored. One that cannot be evaluated denies everything, and its refusals say why.
     #[must_use]
     pub fn stored(text: &str, kind: Kind) -> Policy {
         Policy::parse(text, kind).unwrap_or_else(|why| {

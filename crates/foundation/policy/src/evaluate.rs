@@ -23,7 +23,7 @@ enum Grant {
 }
 
 impl Permissions {
-    /// Decides one need.
+    /// Evaluates the policies for one required permission.
     ///
     /// # Errors
     /// The policies refuse it.
@@ -131,7 +131,7 @@ impl Permissions {
 }
 
 struct Trial<'a> {
-    /// In small letters.
+    /// The action, in lower case.
     action: String,
     facts: Facts<'a>,
 }

@@ -1,4 +1,4 @@
-//! IAM's policy language: documents are parsed once, and then judge what a call needs.
+//! IAM's policy language: documents are parsed once, and then evaluated against the permissions that a call needs.
 //!
 //! Pure. Must not know the catalog, HTTP or a clock. Source: "Policy evaluation logic" and the reference of policy elements in the
 //! IAM user guide.

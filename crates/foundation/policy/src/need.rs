@@ -1,4 +1,4 @@
-//! One right that a call needs.
+//! One permission that a call needs.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -15,9 +15,9 @@ pub(crate) enum Unknown {
     Nothing,
     /// The condition keys of the action's own service.
     ServiceKeys,
-    /// Those, and tags.
+    /// The service's condition keys, and tags.
     Keys,
-    /// Those, and the resource itself.
+    /// The condition keys, tags, and the resource itself.
     Resource,
 }
 
@@ -38,7 +38,7 @@ pub enum Demand {
 pub enum Lookup {
     /// Its tags, policy and condition keys.
     Resource,
-    /// Those, and the needs on the KMS key of its data.
+    /// The resource's facts, and the permissions needed on the KMS key of its data.
     Data,
 }
 
@@ -68,7 +68,7 @@ pub struct Need {
     pub policy: Option<Arc<Policy>>,
     /// Whether it takes an Allow.
     pub demand: Demand,
-    /// Set while it is incomplete.
+    /// The lookup that must still complete this permission, if any.
     pub lookup: Option<Lookup>,
     /// Whether `resource` ends in a `*` that stands for objects. The service checks each one against a [`Scope`](crate::Scope).
     pub is_prefix: bool,
@@ -80,7 +80,7 @@ pub struct Need {
 }
 
 impl Need {
-    /// The right to an action on one resource.
+    /// The permission for an action on one resource.
     pub fn new(action: impl Into<String>, resource: impl Into<String>) -> Need {
         Need {
             action: action.into(),
@@ -89,8 +89,8 @@ impl Need {
         }
     }
 
-    /// The right to an action whose resource and parameters are not known. Only an Allow on `*` grants it, and any Deny that
-    /// could apply refuses it. `SERVICE:*` stands for an unknown action.
+    /// The permission for an action whose resource and parameters are not known. Only an Allow on `*` grants it, and any Deny
+    /// that could apply refuses it. `SERVICE:*` stands for an unknown action.
     pub fn anywhere(action: impl Into<String>) -> Need {
         Need {
             unknown: Unknown::Resource,

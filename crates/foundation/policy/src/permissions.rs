@@ -42,7 +42,7 @@ pub struct Permissions {
 }
 
 impl Permissions {
-    /// All rights in an account.
+    /// All permissions in an account.
     #[must_use]
     pub fn root(account: &str) -> Permissions {
         Permissions {

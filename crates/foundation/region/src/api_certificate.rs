@@ -16,7 +16,8 @@ use crate::{Identity, NodeInfo};
 const METHOD: &str = "region.api_certificate";
 const TIMEOUT: Duration = Duration::from_secs(2);
 const NAMES_MAX: usize = 256;
-/// Before and after its issue, as clients' clocks may be wrong. Apple's clients refuse more than 825 days in all.
+/// The certificate's validity before and after its issue, as clients' clocks may be wrong. Apple's clients refuse more than 825
+/// days in all.
 const VALID: time::Duration = time::Duration::days(90);
 /// The region's processes prove themselves by names below this one.
 const RESERVED: &str = ".quorate.internal";

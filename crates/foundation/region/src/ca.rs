@@ -71,7 +71,7 @@ impl CertificateAuthority {
         self.issue_for(validity(), common_name, subject_names, usages)
     }
 
-    /// As `issue`, for the time between two moments.
+    /// As `issue`, with an explicit validity period.
     pub(crate) fn issue_for(
         &self,
         period: (OffsetDateTime, OffsetDateTime),

@@ -1,10 +1,10 @@
 //! Where the region's nodes are called, and which certificates of its processes still count.
 //!
-//! An identity holds what was true when its token was made. What has changed since is in the directory: kept in the catalog,
-//! followed by every process, and on disk beside its identity, so that it also holds before the catalog is reached.
+//! An identity holds what was true when its token was made. Later changes are in the directory: kept in the catalog, followed by
+//! every process, and on disk beside its identity, so that it also holds before the catalog is reached.
 //!
 //! Each token of a process has a **generation**. It stands in the certificate as a name of its own; certificates of the first
-//! generation have none. A host that was replaced has lost its right to speak for its node: its generation is refused.
+//! generation have none. A host that was replaced may no longer act for its node: its generation is refused.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -28,11 +28,11 @@ const GENERATION: &str = "generation-";
 pub struct Generations {
     /// The newest that was issued.
     pub issued: u32,
-    /// The oldest that counts.
+    /// The oldest generation that is still accepted.
     pub accepted: u32,
 }
 
-/// What has changed in a region since its tokens were made.
+/// The node moves and certificate revocations since a region's tokens were issued.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Directory {
     /// Raised by each change.
@@ -60,7 +60,7 @@ impl Directory {
         generations.accepted = generations.issued;
     }
 
-    /// Whether a certificate counts.
+    /// Whether a certificate is not revoked.
     fn accepts(&self, certificate: &CertificateDer<'_>) -> bool {
         let Some((process, generation)) = holder(certificate) else {
             return false;
@@ -74,7 +74,7 @@ pub(crate) fn generation_name(process: &str, generation: u32) -> Option<String> 
     (generation > 0).then(|| format!("{GENERATION}{generation}.{process}"))
 }
 
-/// Whose certificate it is, and of which generation.
+/// The process name and generation in a certificate.
 fn holder(certificate: &CertificateDer<'_>) -> Option<(String, u32)> {
     let certificate = EndEntityCert::try_from(certificate).ok()?;
     let names: Vec<&str> = certificate.valid_dns_names().collect();
@@ -102,7 +102,7 @@ impl Default for KnownDirectory {
 }
 
 impl KnownDirectory {
-    /// Takes over what `file` says, if it is there, and keeps what is learned in it.
+    /// Loads the directory from `file`, if it exists, and persists later updates there.
     ///
     /// # Errors
     /// When the file cannot be read.
@@ -147,7 +147,7 @@ impl KnownDirectory {
         })
     }
 
-    /// The directory as it is known at this moment.
+    /// The currently known directory.
     #[must_use]
     pub fn current(&self) -> Directory {
         self.known.borrow().clone()
@@ -166,7 +166,7 @@ impl KnownDirectory {
         self.known.borrow().accepts(certificate)
     }
 
-    /// Waits until a certificate does not count any more.
+    /// Waits until a certificate is revoked.
     pub(crate) async fn refuses(&self, certificate: &CertificateDer<'_>) {
         let mut known = self.known.subscribe();
         // The sender lives in this handle, so the channel cannot close while we wait.

@@ -12,7 +12,7 @@ pub struct EngineIssuer {
     intermediate: CertificateAuthority,
 }
 
-/// A certificate with what goes with it.
+/// A certificate with its chain, private key and root.
 #[derive(Clone)]
 pub struct IssuedCertificate {
     /// The certificate, then the node's intermediate.

@@ -1,8 +1,8 @@
-//! Who a process of the region is, and the token that makes it so.
+//! A process's identity in a region, and the join token that carries it.
 //!
-//! A join token is the identity itself: certificate, key, the region's root, and the nodes to call. It is made
-//! by who holds the CA's key, given to one process, and works without any server being up. Whoever has it is
-//! that process: it is a secret, written to files that only their owner reads, never passed as an argument.
+//! A join token is the identity itself: certificate, key, the region's root, and the nodes to call. It is made by the holder of
+//! the CA's key, given to one process, and works without any server being up. Whoever has it is that process: it is a secret,
+//! written to files that only their owner reads, never passed as an argument.
 
 use std::path::Path;
 
@@ -22,10 +22,10 @@ use crate::secret_file::write_secret;
 
 /// First characters of a join token: what it is, and the version of what follows.
 const TOKEN_PREFIX: &str = "quorate-join-1.";
-/// What follows the region's name in a neighbour's certificate.
+/// The suffix after the region's name in a linked region's certificate.
 pub(crate) const NEIGHBOUR_SUFFIX: &str = ".neighbour.quorate.internal";
 
-/// What a process of the region is.
+/// A process's role in the region.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PeerRole {
     /// A node of a zone.
@@ -60,7 +60,7 @@ impl PeerRole {
 /// Proof of being one process of a region.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Identity {
-    /// What the process is.
+    /// The process's role.
     pub role: PeerRole,
     /// The region and the nodes it was laid out with.
     pub map: RegionMap,
@@ -96,7 +96,7 @@ pub enum IdentityError {
     File {
         /// Which file.
         path: String,
-        /// What the system said.
+        /// The OS error.
         source: std::io::Error,
     },
     /// The certificates in it cannot be used.
@@ -176,7 +176,7 @@ impl Identity {
         &self.root_pem
     }
 
-    /// What signs the certificates of this node's engines; none for a gateway.
+    /// The issuer of this node's engine certificates; none for a gateway.
     #[must_use]
     pub fn engine_issuer(&self) -> Option<EngineIssuer> {
         let authority = self.engine_authority.clone()?;
@@ -193,7 +193,7 @@ impl Identity {
     /// Reads a token.
     ///
     /// # Errors
-    /// `Malformed` when it is none.
+    /// `Malformed` when the text is not a valid token.
     pub fn from_token(token: &str) -> Result<Identity, IdentityError> {
         let malformed = |why: &str| IdentityError::Malformed(why.to_owned());
         let text = token.trim().strip_prefix(TOKEN_PREFIX).ok_or_else(|| {

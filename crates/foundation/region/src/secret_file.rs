@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-/// Writes a file that only its owner can read: whole or not at all, and on disk when this returns.
+/// Writes a file that only its owner can read: atomically, and on disk when this returns.
 ///
 /// # Errors
 /// Whatever the file system says.
@@ -13,7 +13,7 @@ pub fn write_secret(path: &Path, content: &[u8]) -> io::Result<()> {
     replace_secret(path, content, |_| true)
 }
 
-/// As `write_secret`, if `replaces` says so of what the file has; one process at a time asks and writes.
+/// As `write_secret`, if `replaces` approves of replacing the current content. A lock serializes the check and the write.
 pub(crate) fn replace_secret(
     path: &Path,
     content: &[u8],

@@ -1,4 +1,4 @@
-//! How a service tells the front door what a call is, and which rights it needs.
+//! How a service tells the front door what a call is, and which permissions it needs.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -39,7 +39,7 @@ pub struct Operation {
     pub name: Cow<'static, str>,
     /// Its kind.
     pub effect: Effect,
-    /// The members whose values its audit record shows.
+    /// The request parameters whose values its audit record shows.
     pub shown: &'static [&'static str],
 }
 
@@ -63,7 +63,7 @@ impl Operation {
     }
 }
 
-/// The rights that a call needs, all of them; or the error that its caller gets in place of an answer.
+/// All permissions that a call needs, or the error to return to its caller.
 pub type Needs<'a> = Boxed<'a, Result<Vec<Need>, FrontDoorError>>;
 
 /// The part of `x-amz-target` after its last dot.
@@ -77,7 +77,7 @@ pub fn target_operation(call: &Call) -> Option<&str> {
         .next()
 }
 
-/// The error for a call whose needs cannot be told, because it is malformed.
+/// The error for a malformed call, whose required permissions cannot be determined.
 pub fn unreadable(code: &'static str, why: impl ToString) -> FrontDoorError {
     FrontDoorError {
         status: StatusCode::BAD_REQUEST,
@@ -86,7 +86,7 @@ pub fn unreadable(code: &'static str, why: impl ToString) -> FrontDoorError {
     }
 }
 
-/// The error for a call whose needs cannot be told at the moment.
+/// The error for a call whose required permissions temporarily cannot be determined.
 pub fn unavailable(why: impl ToString) -> FrontDoorError {
     FrontDoorError {
         status: UNAVAILABLE.0,
@@ -95,7 +95,7 @@ pub fn unavailable(why: impl ToString) -> FrontDoorError {
     }
 }
 
-/// The right to hand a role to a service, such as `rds`.
+/// The permission to pass a role to a service, such as `rds`.
 #[must_use]
 pub fn pass_role(role: &str, service: &str) -> Need {
     Need::new("iam:PassRole", role).key(
@@ -104,7 +104,7 @@ pub fn pass_role(role: &str, service: &str) -> Need {
     )
 }
 
-/// The needs of a call that also sets or removes tags, in a service that has `TagResource` and `UntagResource`.
+/// The permissions needed by a call that also sets or removes tags, in a service that has `TagResource` and `UntagResource`.
 #[must_use]
 pub fn with_tagging(need: Need, added: &BTreeMap<String, String>, removed: &[String]) -> Vec<Need> {
     let need = need.request_tags(added).key(keys::aws::TagKeys, removed);

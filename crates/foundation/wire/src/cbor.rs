@@ -8,7 +8,7 @@ const DEPTH_MAX: usize = 32;
 const BYTES_MAX: usize = 1 << 20;
 const TIMESTAMP_TAG: u64 = 1;
 
-/// Reads the members of a request. An empty body has none.
+/// Reads the parameters of a request. An empty body has none.
 ///
 /// # Errors
 /// The reason why the bytes are no such map.

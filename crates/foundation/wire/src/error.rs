@@ -16,7 +16,7 @@ pub struct FrontDoorError {
     pub message: String,
 }
 
-/// Why the members of a request are not taken.
+/// Why a request's parameters are rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InputError {
     /// A value is missing, or is not of its type.

@@ -1,22 +1,22 @@
-//! Operations and members from AWS's models. `cargo xtask models` writes each service's `model.rs` in terms of these macros.
+//! Operations and parameters from AWS's models. `cargo xtask models` writes each service's `model.rs` in terms of these macros.
 
 use crate::access::{Effect, Operation};
 
-/// One operation, with the names of its members.
+/// One operation, with the names of its parameters.
 #[derive(Debug)]
 pub struct Signature {
     /// As in `CreateKey`.
     pub name: &'static str,
-    /// Whether it is recorded.
+    /// The operation's kind, which decides whether the audit trail records it.
     pub effect: Effect,
-    /// The members whose values an audit record shows.
+    /// The parameters whose values an audit record shows.
     pub shown: &'static [&'static str],
-    /// All others.
+    /// The parameters whose values an audit record omits.
     pub hidden: &'static [&'static str],
 }
 
 impl Signature {
-    /// Whether the operation has this member.
+    /// Whether the operation has this parameter.
     #[must_use]
     pub fn has(&self, member: &str) -> bool {
         self.shown.contains(&member) || self.hidden.contains(&member)
@@ -28,7 +28,7 @@ pub trait Operations: Copy + Send + Sync + 'static {
     /// None for one that is not offered.
     fn parse(name: &str) -> Option<Self>;
 
-    /// Its members and its effect.
+    /// Its parameters and its effect.
     fn signature(self) -> &'static Signature;
 
     /// AWS's name.
@@ -55,7 +55,7 @@ pub trait Operations: Copy + Send + Sync + 'static {
     }
 }
 
-/// Defines `Op`. A row has an operation's effect, its shown members and its hidden ones.
+/// Defines `Op`. A row has an operation's effect, its shown parameters and its hidden ones.
 #[macro_export]
 macro_rules! operations {
     ($($name:ident: $effect:ident [$($shown:ident)*] [$($hidden:ident)*];)*) => {

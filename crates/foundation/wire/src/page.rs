@@ -1,7 +1,6 @@
 //! Pages of long answers: `MaxRecords` and `Marker`.
 //!
-//! A marker is the key of the last item shown, in a form that says nothing: pages stay right when items
-//! come and go between two calls.
+//! A marker is the key of the last item shown, in an opaque form: pages stay right when items come and go between two calls.
 
 use crate::error::InputError;
 use crate::query::Params;

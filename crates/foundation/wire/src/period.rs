@@ -12,7 +12,7 @@ const DURATION_MINUTES_DEFAULT: u64 = 60;
 /// AWS keeps events for fourteen days.
 const DURATION_MINUTES_MAX: i64 = 14 * 24 * 60;
 
-/// The first and the last instant asked for: the last hour where nothing is.
+/// The requested start and end times. The default is the last hour.
 ///
 /// # Errors
 /// As [`InputError`].

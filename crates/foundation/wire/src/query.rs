@@ -211,7 +211,7 @@ impl<'a> Params<'a> {
         self.text(name).unwrap_or(default)
     }
 
-    /// Whether a member that narrows a listing lets this value pass: it is not given, or it is that value.
+    /// Whether a parameter that narrows a listing lets this value pass: it is not given, or it is that value.
     #[must_use]
     pub fn admits(&self, name: &str, value: &str) -> bool {
         self.text(name).is_none_or(|asked| asked == value)
@@ -229,7 +229,7 @@ impl<'a> Params<'a> {
     /// A whole number.
     ///
     /// # Errors
-    /// `Invalid` when it is none, or does not fit 64 bits.
+    /// `Invalid` when it is not a number, or does not fit 64 bits.
     pub fn integer(&self, name: &str) -> Result<Option<i64>, QueryError> {
         let read = |value: &str| {
             value
@@ -242,7 +242,7 @@ impl<'a> Params<'a> {
     /// `true` or `false`.
     ///
     /// # Errors
-    /// `Invalid` when it is neither.
+    /// `Invalid` when the value is neither true nor false.
     pub fn boolean(&self, name: &str) -> Result<Option<bool>, QueryError> {
         let read = |value: &str| match value {
             "true" | "True" | "TRUE" | "1" => Ok(true),

@@ -1,4 +1,4 @@
-//! Rules that say which members of a Query request name the resources that its action needs permissions on.
+//! Rules that say which parameters of a Query request name the resources that its action needs permissions on.
 
 use crate::access::{Need, keys};
 use crate::error::InputError;
@@ -6,7 +6,7 @@ use crate::model::Signature;
 use crate::query::Params;
 use crate::tags::read_tags;
 
-/// The members that name resources, each with the service's kind of resource.
+/// The parameters that name resources, each with the service's kind of resource.
 ///
 /// The first is the action's own resource, and stands for `*` where a request lacks it. An action without a resource has none.
 pub type Rule<Kind> = Vec<(&'static str, Kind)>;

@@ -15,8 +15,8 @@ use crate::query_response;
 use crate::service::{Answer, Call, Service};
 use crate::xml::Element;
 
-/// The header of an answer that names the members of the request that played no part in it. AWS ignores a member that it does not
-/// know, and so does Quorate, but not in silence.
+/// The header of an answer that names the parameters of the request that played no part in it. AWS ignores a parameter that it
+/// does not know, and so does Quorate, but not in silence.
 pub(crate) const IGNORED_HEADER: &str = "x-quorate-ignored";
 /// The most names in that header.
 const IGNORED_MAX: usize = 32;
@@ -172,7 +172,7 @@ impl<A: QueryApi> Service for QueryService<A> {
     }
 }
 
-/// The value of [`IGNORED_HEADER`]; none if every member was read.
+/// The value of [`IGNORED_HEADER`]; none if every parameter was read.
 pub(crate) fn ignored<'a>(unread: impl Iterator<Item = &'a str>) -> Option<HeaderValue> {
     // A signature in the query has hyphens in its names.
     let is_member = |name: &&str| {

@@ -1,4 +1,4 @@
-//! The one door between the gateway and a service.
+//! The interface between the gateway and a service.
 
 use std::any::Any;
 use std::future::Future;
@@ -102,8 +102,8 @@ pub trait Service: Send + Sync {
         target_operation(call).map(Operation::foreign)
     }
 
-    /// The rights that a call needs. It must resolve names exactly as [`Service::call`] does, and change nothing.
-    /// An empty list means that the operation has no rule: only an administrator's key may call it.
+    /// The permissions that a call needs. It must resolve names exactly as [`Service::call`] does, and change nothing. An empty
+    /// list means that the operation has no rule: only an administrator's key may call it.
     fn needs<'a>(&'a self, _call: &'a Call, _depth: Depth) -> Needs<'a> {
         Box::pin(std::future::ready(Ok(Vec::new())))
     }
@@ -111,7 +111,7 @@ pub trait Service: Send + Sync {
     /// Answers one call.
     fn call(&self, call: Call) -> Answer<'_>;
 
-    /// Answers a call that has a need on a prefix. It must touch only the objects within the scope.
+    /// Answers a call that needs a permission on a prefix. It must touch only the objects within the scope.
     fn call_within(&self, call: Call, _scope: Scope) -> Answer<'_> {
         self.call(call)
     }

@@ -17,7 +17,7 @@ impl Unsupported {
     }
 }
 
-/// Of RDS and Aurora.
+/// The unsupported features of RDS and Aurora.
 #[rustfmt::skip]
 pub const RDS: Unsupported = Unsupported(&[
     (&["SwitchoverReadReplica"], "Create a read replica in the other region, and promote it."),
@@ -40,7 +40,7 @@ pub const RDS: Unsupported = Unsupported(&[
     (&["CurrentDBClusterCapacity"], "Use ModifyDBCluster with ServerlessV2ScalingConfiguration."),
 ]);
 
-/// Of ElastiCache.
+/// The unsupported features of ElastiCache.
 #[rustfmt::skip]
 pub const ELASTICACHE: Unsupported = Unsupported(&[
     (&["GlobalReplicationGroup"], "Create a replication group in each region."),
@@ -50,7 +50,7 @@ pub const ELASTICACHE: Unsupported = Unsupported(&[
     (&["Migration"], "Copy the keys with DUMP and RESTORE."),
 ]);
 
-/// Of DynamoDB.
+/// The unsupported features of DynamoDB.
 #[rustfmt::skip]
 pub const DYNAMODB: Unsupported = Unsupported(&[
     (&["GlobalTable"], "Use UpdateTable with ReplicaUpdates."),

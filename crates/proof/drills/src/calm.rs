@@ -24,18 +24,18 @@ pub use database::CalmDatabase;
 
 /// Pause of a client between two requests.
 const PAUSE: Duration = Duration::from_millis(100);
-/// Time between two looks at who leads.
+/// Interval for polling the leaders.
 const POLL_EVERY: Duration = Duration::from_millis(200);
 /// How late a sleep of this length ends tells how busy the machine is.
 const TICK: Duration = Duration::from_millis(20);
 /// A paused zone is replaced within this.
 const NOTICED_WITHIN: Duration = Duration::from_secs(10);
-/// Failures that are told in words.
+/// Maximum failures that are reported with their messages.
 const FAILURES_TOLD: usize = 10;
 
 /// A resource that a client asks something of, over and over.
 pub trait CalmResource: Send + Sync {
-    /// What it is, as in `instance`.
+    /// The resource's kind, as in `instance`.
     fn name(&self) -> &str;
 
     /// One request, bounded in time. A connection that it needs is kept, and made again after a failure.
@@ -44,14 +44,14 @@ pub trait CalmResource: Send + Sync {
 
 /// A region with resources that were made for the drill.
 pub trait CalmRegion: Send + Sync {
-    /// Who leads each resource and which engines run, each with a name; whatever changes is told.
+    /// Each resource's leader and the running engines, by name. The drill reports any change.
     fn state(&self) -> Boxed<'_, anyhow::Result<BTreeMap<String, String>>>;
 
-    /// The name in `state` of what a paused zone has to change, and the zone.
+    /// The key in `state` whose value must change when a zone is paused, and that zone.
     fn led(&self) -> Boxed<'_, anyhow::Result<(String, ZoneName)>>;
 }
 
-/// What came of the requests to one resource.
+/// The outcomes of the requests to one resource.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Requests {
     /// Answered as they should be.
@@ -62,7 +62,7 @@ pub struct Requests {
     pub longest_ms: u64,
 }
 
-/// What the drill found. Times are milliseconds since its clients began.
+/// The drill's result. Times are milliseconds since its clients began.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CalmVerdict {
     /// How long the clients worked.

@@ -25,7 +25,7 @@ const READ_AGAIN: Duration = Duration::from_millis(500);
 /// How long reading the ledger back is tried.
 const READ_WITHIN: Duration = Duration::from_secs(60);
 
-/// What is done, and for how long.
+/// The DynamoDB drill's fault, load and duration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DynamoDbDrill {
     /// The fault; none for a drill of load alone.
@@ -34,9 +34,9 @@ pub struct DynamoDbDrill {
     pub clients: u32,
     /// How long clients work undisturbed before the fault and after it, and how long the fault lasts.
     pub each: Duration,
-    /// What the clients draw their operations from.
+    /// The random seed for the clients' operations.
     pub seed: u64,
-    /// Sends strong reads as eventual ones: proof that the drill can find what it looks for.
+    /// Sends strong reads as eventual ones: proof that the drill can detect stale reads.
     pub broken_reads: bool,
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::region::Boxed;
 
-/// What is done to the zone of the primary.
+/// A fault to inject into the primary's zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fault {

@@ -44,7 +44,7 @@ pub trait DrillGlobalTable {
     fn items(&self, region: usize) -> impl Future<Output = anyhow::Result<Items>>;
 }
 
-/// What is done.
+/// The settings of the global table drill.
 #[derive(Debug, Clone, Copy)]
 pub struct GlobalDrill {
     /// Clients in each region.
@@ -53,7 +53,7 @@ pub struct GlobalDrill {
     pub cut: Duration,
 }
 
-/// What the drill came to.
+/// The result of the global table drill.
 #[derive(Debug, Serialize)]
 pub struct GlobalVerdict {
     /// Whether every region took writes during the cut, and all hold the latest afterwards.
@@ -62,7 +62,7 @@ pub struct GlobalVerdict {
     pub written: BTreeMap<String, usize>,
     /// How long after the cut's end all regions held the latest writes; none if they did not.
     pub agreed_after_ms: Option<u64>,
-    /// Which writes met, and which won.
+    /// Which writes conflicted, and which won.
     pub convergence: ConvergenceVerdict,
 }
 

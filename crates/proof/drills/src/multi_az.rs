@@ -20,14 +20,14 @@ use crate::verdict::{DrillVerdict, Moments};
 use crate::workload::{Ledger, Workload, WorkloadConfig};
 use story::Story;
 
-/// Time between two looks at the instance.
+/// Interval for polling the instance.
 const POLL_EVERY: Duration = Duration::from_millis(200);
 /// Time between two attempts to read the rows back.
 const READ_AGAIN: Duration = Duration::from_millis(500);
 /// How long reading the rows back is tried.
 const READ_WITHIN: Duration = Duration::from_secs(120);
 
-/// What is done, and how long each part may take. The limits end a drill that hangs; they are no verdict.
+/// The Multi-AZ drill's fault, load and timeouts. The limits end a drill that hangs; they are no verdict.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MultiAzDrill {
     /// The fault.

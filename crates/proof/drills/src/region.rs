@@ -1,4 +1,4 @@
-//! What a drill asks of a live region.
+//! A drill's interface to a live region.
 
 use quorate_base::{UnixMillis, ZoneName};
 
@@ -11,13 +11,13 @@ pub use quorate_base::Boxed;
 pub struct DrillInstance {
     /// Its identifier.
     pub id: String,
-    /// What it is.
+    /// The instance's engine.
     pub engine: DrillEngine,
     /// How its endpoint is reached.
     pub target: DatabaseTarget,
 }
 
-/// An instance as the region sees it at one moment.
+/// A snapshot of an instance's state, as the region reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InstanceState {
     /// `DBInstanceStatus`.
@@ -42,7 +42,7 @@ impl InstanceState {
     }
 }
 
-/// One event that the region told of the instance.
+/// One event that the region reported for the instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DrillEvent {
     /// When, by the region's wall clock.
@@ -57,7 +57,7 @@ pub trait DrillRegion: Send + Sync {
     /// it is available.
     fn instance(&self) -> Boxed<'_, anyhow::Result<DrillInstance>>;
 
-    /// The instance at this moment.
+    /// The instance's current state.
     fn state<'a>(&'a self, id: &'a str) -> Boxed<'a, anyhow::Result<InstanceState>>;
 
     /// The instance's events since then, oldest first.

@@ -1,4 +1,4 @@
-//! What a drill writes to.
+//! The database that a drill writes to.
 
 use std::fmt;
 use std::str::FromStr;
@@ -12,7 +12,7 @@ pub struct DatabaseTarget {
     pub port: u16,
     /// The database to write to.
     pub database: String,
-    /// Who writes.
+    /// The database user.
     pub user: String,
     /// Their password.
     pub password: String,

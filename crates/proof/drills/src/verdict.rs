@@ -1,4 +1,4 @@
-//! What a drill found out.
+//! The result of a drill.
 //!
 //! Exit status of a program that runs a drill: [`EXIT_KEPT`] when every acknowledged write is there exactly once
 //! and writes came back after the fault; [`EXIT_BROKEN`] when the drill ran and a promise was broken;
@@ -20,10 +20,10 @@ pub const EXIT_BROKEN: u8 = 1;
 /// The drill did not come to a verdict.
 pub const EXIT_NOT_RUN: u8 = 2;
 
-/// Who is given each line of a drill's timeline, with its milliseconds, as it happens.
+/// A callback that receives each line of a drill's timeline as it happens, with its time in milliseconds.
 pub(crate) type Tell = dyn Fn(u64, &str) + Send + Sync;
 
-/// The moments of a drill, on the history's clock.
+/// The timestamps of a drill's phases, on the history's clock.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Moments {
     /// The fault began to be injected: times are measured from here.
@@ -39,7 +39,7 @@ pub(crate) struct Moments {
 pub struct DrillVerdict {
     /// The instance.
     pub instance: String,
-    /// What was done to it.
+    /// The injected fault.
     pub fault: Fault,
     /// How many clients wrote.
     pub clients: u32,
@@ -51,7 +51,7 @@ pub struct DrillVerdict {
     pub repeated: u64,
     /// Of unknown outcome: asked to commit, and no answer came.
     pub unknown: u64,
-    /// Of those, how many are there.
+    /// Writes of unknown outcome that are present at the end.
     pub unknown_present: u64,
     /// Failed for sure.
     pub failed: u64,
@@ -59,7 +59,7 @@ pub struct DrillVerdict {
     pub longest_gap_ms: u64,
     /// From the fault to the first acknowledgement of a write begun after it; none when none came.
     pub fault_to_first_ack_ms: Option<u64>,
-    /// What happened, in order.
+    /// The drill's events, in order.
     pub timeline: Vec<(u64, String)>,
     /// The whole count.
     pub ledger: LedgerVerdict,

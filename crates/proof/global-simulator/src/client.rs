@@ -1,4 +1,4 @@
-//! Clients that write and read in all regions, and note what they were told.
+//! Clients that write and read in all regions, and record the responses.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What happens to regions, and what their owner does to the table meanwhile.
+//! Faults injected into regions, and concurrent changes of the table's replicas.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

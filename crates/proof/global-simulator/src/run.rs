@@ -16,10 +16,10 @@ use crate::{client, faults, streams};
 
 const FAULTS: usize = 30;
 const CLIENTS: u32 = 4;
-/// Long enough for late messages, the last change of members, and the removal of all marks.
+/// Long enough for late messages, the last change of members, and the removal of all tombstones.
 const CALM: Duration = Duration::from_secs(25);
 
-/// What a seed came to.
+/// The result of one seed's run.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Report {
     /// Whether the regions hold the same, and the latest.
@@ -28,7 +28,7 @@ pub struct Report {
     pub order: LinearizabilityVerdict,
     /// Writes of strong mode that a region's stream lacks, repeats or has out of order.
     pub streams: Vec<String>,
-    /// What should have been finished or removed by the end.
+    /// Work or garbage that was still left at the end.
     pub unfinished: Vec<String>,
     /// Writes that were refused for another region's.
     pub conflicts: usize,

@@ -1,4 +1,4 @@
-//! Chance, clocks, and the ways between regions.
+//! Simulated randomness, clocks, and links between regions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -17,7 +17,7 @@ use quorate_oracle::linearizability::Operation;
 use crate::replica::Replica;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);
-/// So late a question may come for the second time: later than its marks are removed.
+/// Maximum delay of a duplicated request. It exceeds the lifetime of tombstones.
 const LATE_MS: u64 = 8_000;
 
 /// Which kind of global table.
@@ -32,9 +32,9 @@ pub enum Mode {
 /// A mistake that is made on purpose: the checkers have to find it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Flaw {
-    /// What arrives last wins, however old it is.
+    /// The last write to arrive wins, however old it is.
     OlderWriteWins,
-    /// Marks go before every region has them.
+    /// Tombstones are purged before every region has them.
     MarkDroppedEarly,
     /// A strong read asks no other region.
     ReadAtHome,
@@ -47,7 +47,7 @@ pub enum Flaw {
 #[derive(Default)]
 pub(crate) struct State {
     pub(crate) replicas: BTreeMap<MemberId, Arc<Replica>>,
-    /// Ways that lose everything, from and to.
+    /// Directed links that drop every message.
     pub(crate) cuts: BTreeSet<(MemberId, MemberId)>,
     pub(crate) down: BTreeSet<MemberId>,
     /// These run on, and what they acknowledge may be lost.

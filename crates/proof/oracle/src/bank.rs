@@ -1,7 +1,7 @@
-//! The promise to readers of several items: what is read at one moment is of one moment.
+//! The promise to readers of several items: a transactional read sees a consistent snapshot.
 //!
-//! A bank's accounts begin with a sum that is known. Transfers move money between two of them, all or nothing. So
-//! whoever reads all accounts at one moment finds that sum, whatever is being transferred.
+//! A bank's accounts begin with a sum that is known. Transfers move money between two of them, all or nothing. So whoever reads
+//! all accounts in one snapshot finds that sum, whatever is being transferred.
 
 use std::collections::BTreeMap;
 
@@ -17,18 +17,18 @@ pub struct SnapshotRead {
     pub start_us: u64,
     /// When its answer was there.
     pub end_us: u64,
-    /// What was in each account that was found.
+    /// The balance of each account found.
     pub balances: BTreeMap<String, i64>,
 }
 
-/// What the reads come to.
+/// The result of checking the snapshot reads.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BankVerdict {
-    /// Reads that were looked at.
+    /// The number of reads checked.
     pub reads: u64,
-    /// Those with another sum than the bank has.
+    /// Reads whose sum differs from the bank's total.
     pub torn: u64,
-    /// Those in which an account was missing, or one that nobody opened was there.
+    /// Reads with a missing or an unknown account.
     pub incomplete: u64,
     /// The first reads that break the promise, at most twenty.
     pub offenders: Vec<SnapshotRead>,
@@ -42,7 +42,7 @@ impl BankVerdict {
     }
 }
 
-/// Holds the reads against the accounts that there are, and the sum of all of them.
+/// Checks the reads against the known accounts and their total.
 #[must_use]
 pub fn check_bank(accounts: &[String], total: i64, reads: &[SnapshotRead]) -> BankVerdict {
     let mut verdict = BankVerdict::default();

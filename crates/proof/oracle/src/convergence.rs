@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-/// What one region holds: a value for each key.
+/// One region's items: a value for each key.
 pub type Items = BTreeMap<String, u64>;
 
 /// A write that was, or may have been, made. Times are microseconds on one monotonic clock.
@@ -17,7 +17,7 @@ pub struct Write {
     pub key: String,
     /// Where it was made.
     pub region: String,
-    /// What no other write has; none for a delete.
+    /// A value unique to this write; none for a delete.
     pub value: Option<u64>,
     /// The value that it found, where the client was told.
     pub replaced: Option<u64>,
@@ -42,12 +42,12 @@ impl Write {
     }
 }
 
-/// What the writes come to.
+/// The result of the convergence check.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct ConvergenceVerdict {
     /// Acknowledged writes.
     pub acknowledged: usize,
-    /// Those of them whose key was written in another region, too.
+    /// Acknowledged writes whose key was written in another region, too.
     pub met: usize,
     /// For each such key, the region whose write won.
     pub winners: BTreeMap<String, String>,
@@ -65,7 +65,7 @@ impl ConvergenceVerdict {
     }
 }
 
-/// Holds what the regions have in the end against the writes. Every key begins with nothing.
+/// Checks the regions' final items against the writes. Every key starts absent.
 #[must_use]
 pub fn check_convergence(history: &[Write], regions: &[Items], skew_us: u64) -> ConvergenceVerdict {
     let mut keys: BTreeMap<&String, Vec<&Write>> = regions

@@ -25,11 +25,11 @@ pub struct Acknowledgement {
     pub epoch: u64,
     /// The place of the acknowledgement in the history, or its time.
     pub at: u64,
-    /// What was acknowledged.
+    /// The acknowledged write.
     pub write: WriteId,
 }
 
-/// A primary's beginning.
+/// A primary's state when it began to lead.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Beginning {
     /// The epoch.
@@ -63,7 +63,7 @@ pub enum FencingBreach {
     },
     /// A later primary began without an acknowledged write.
     NotContained {
-        /// What was acknowledged.
+        /// The acknowledged write.
         write: WriteId,
         /// The epoch at which it was.
         acknowledged_at: u64,

@@ -14,7 +14,7 @@ pub struct Sighting {
     pub lag_us: Option<u64>,
 }
 
-/// What sightings come to.
+/// The result of the read freshness check.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct FreshnessVerdict {
     /// First reads that were answered.

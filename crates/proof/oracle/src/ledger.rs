@@ -13,7 +13,7 @@ use crate::WriteId;
 /// How many offending writes a verdict names.
 const NAMED_MAX: usize = 20;
 
-/// What the client was told of a write.
+/// A write's outcome, as its client saw it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
@@ -34,7 +34,7 @@ pub struct Attempt {
     pub start_us: u64,
     /// When its outcome was known.
     pub end_us: u64,
-    /// What the client was told.
+    /// The outcome that the client saw.
     pub outcome: Outcome,
 }
 
@@ -45,7 +45,7 @@ pub struct History {
     pub attempts: Vec<Attempt>,
 }
 
-/// What a history and the rows that were read back at its end come to.
+/// The result of checking a write history against the rows read back at its end.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LedgerVerdict {
     /// Writes that were acknowledged.
@@ -82,7 +82,7 @@ impl LedgerVerdict {
     }
 }
 
-/// Holds a history against the rows that were read back after the last attempt had ended.
+/// Checks a history against the rows that were read back after the last attempt had ended.
 #[must_use]
 pub fn check_ledger(history: &History, rows: &[WriteId]) -> LedgerVerdict {
     let mut present: BTreeMap<WriteId, u64> = BTreeMap::new();

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 /// Steps of the search for one key. A history of a healthy register takes about one step an operation.
 const STEPS_MAX: usize = 20_000_000;
 
-/// What a client asked for.
+/// A client's requested operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Action {
@@ -21,12 +21,12 @@ pub enum Action {
     Put(u64),
     /// Write the value if what is there is `expected`; none for nothing.
     CompareAndSet {
-        /// What must be there.
+        /// The value that the key must have.
         expected: Option<u64>,
-        /// What is written.
+        /// The value to write.
         value: u64,
     },
-    /// Say what is there.
+    /// Read the value.
     Read,
 }
 
@@ -39,13 +39,13 @@ impl Action {
     }
 }
 
-/// What the client was told.
+/// The response that the client got.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Answer {
     /// It was written.
     Done,
-    /// What is there: the answer to a read, or to a compare-and-set that was refused because of it.
+    /// The current value: the answer to a read, or to a compare-and-set that was refused because of it.
     Found(Option<u64>),
     /// It was surely not done.
     Failed,
@@ -58,19 +58,19 @@ pub enum Answer {
 pub struct Operation {
     /// The key.
     pub key: String,
-    /// Who asked.
+    /// The client that issued the operation.
     pub client: u32,
     /// When it was begun, in microseconds since the history's start.
     pub start_us: u64,
     /// When the answer was there.
     pub end_us: u64,
-    /// What was asked for.
+    /// The requested operation.
     pub action: Action,
-    /// What was answered.
+    /// The response.
     pub answer: Answer,
 }
 
-/// What the operations come to.
+/// The result of the linearizability check.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LinearizabilityVerdict {
     /// Operations that had a part in it.
@@ -89,7 +89,8 @@ impl LinearizabilityVerdict {
     }
 }
 
-/// Looks for such an order for each key. Every key begins with nothing. Reads that may be old do not belong in here.
+/// Searches for a linearization of each key's operations. Every key starts absent. Eventually consistent reads must not be
+/// included.
 #[must_use]
 pub fn check_linearizability(history: &[Operation]) -> LinearizabilityVerdict {
     let mut keys: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
@@ -112,7 +113,7 @@ pub fn check_linearizability(history: &[Operation]) -> LinearizabilityVerdict {
     verdict
 }
 
-/// What an operation does to the register.
+/// An operation's effect on the register.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Effect {
     Write(u64),
@@ -205,7 +206,7 @@ fn step(operation: &Operation, from: usize, seen: &HashMap<u64, u64>) -> Option<
     };
     Some(Step {
         start_us: operation.start_us,
-        // Whoever saw it before it was begun finds no order below.
+        // If the value was seen before its write began, the search below finds no order.
         end_us: end_us.max(operation.start_us),
         effect,
         from,

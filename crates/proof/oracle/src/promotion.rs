@@ -1,7 +1,7 @@
 //! The promise of promotions: only a member that may lead is made to.
 //!
-//! A member is promotable at a moment when it holds every write that was acknowledged by then. The catalog's word
-//! for this, "in sync", must not be given for a member that is not.
+//! A member is promotable while it holds every write acknowledged so far. The catalog's word for this, "in sync", must not be
+//! given for a member that is not.
 
 use std::collections::BTreeSet;
 
@@ -9,14 +9,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::WriteId;
 
-/// One promotion, as it stood at the moment at which it was decided or done.
+/// The state at the time when a promotion was decided or carried out.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Promotion {
-    /// When.
+    /// The time of the promotion.
     pub at: u64,
     /// The epoch that it begins.
     pub epoch: u64,
-    /// Who is promoted.
+    /// The promoted node.
     pub node: String,
     /// Whether the catalog called it in sync.
     pub in_sync: bool,

@@ -23,7 +23,7 @@ impl WriteId {
         WriteId(u64::from(client) << NUMBER_BITS | number)
     }
 
-    /// Who attempted it.
+    /// The client that attempted the write.
     #[must_use]
     pub fn client(self) -> u64 {
         self.0 >> NUMBER_BITS

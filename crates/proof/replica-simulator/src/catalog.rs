@@ -1,5 +1,4 @@
-//! What the catalog says: which partitions there are and where they are placed. Here it never fails and nobody sees an
-//! old state of it.
+//! A model catalog of partitions and their placement. It never fails, and is never stale.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -118,9 +117,9 @@ impl Catalog {
         self.partitions.insert(right, born);
     }
 
-    /// The nodes that may take a voter's place. Not who has another part of what the partition was: it cannot take all of
-    /// it in. And not who was removed, since its vote and its log are gone: a voter that has not heard of the change
-    /// still counts it, and the two could elect a leader that lacks what was committed since.
+    /// The nodes that may take a voter's place. Excludes a node that has another part of what the partition was: it cannot take
+    /// all of it in. Also excludes one that was removed, since its vote and its log are gone: a voter that has not heard of the
+    /// change still counts it, and the two could elect a leader that lacks what was committed since.
     pub(crate) fn spare(&self, number: u64, nodes: usize) -> Vec<usize> {
         let Some(own) = self.partitions.get(&number) else {
             return Vec::new();

@@ -1,4 +1,4 @@
-//! Clients: puts, conditional puts, counters, items that are written once, strong reads; what they were told.
+//! Clients: puts, conditional puts, counters, items that are written once, strong reads; and their recorded responses.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -23,7 +23,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_millis(3_500);
 /// How long an operation is tried that was surely not done.
 const TRY_FOR_US: u64 = 3_000_000;
 
-/// What became of one write of a kind that is counted.
+/// The outcome of one counted write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fate {
     Done,
@@ -31,7 +31,7 @@ pub(crate) enum Fate {
     Unknown,
 }
 
-/// What all clients were told.
+/// The responses that all clients got.
 #[derive(Default)]
 pub(crate) struct ClientHistory {
     pub(crate) operations: Vec<Operation>,
@@ -39,7 +39,7 @@ pub(crate) struct ClientHistory {
     pub(crate) uniques: BTreeMap<String, Fate>,
     /// Additions that were acknowledged, and those that nobody knows of.
     pub(crate) added: BTreeMap<String, (u64, u64)>,
-    /// What counters showed at the end.
+    /// The counters' final values.
     pub(crate) shown: BTreeMap<String, u64>,
     /// Whether an item of those that are written once was there at the end.
     pub(crate) found: BTreeMap<String, bool>,

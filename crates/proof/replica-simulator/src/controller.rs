@@ -1,4 +1,4 @@
-//! What DynamoDB's controller and the leaders' duties do by themselves: splits, and other nodes in place of voters.
+//! A model of DynamoDB's controller and leader duties: splits, and replacement of voters.
 
 use std::time::Duration;
 

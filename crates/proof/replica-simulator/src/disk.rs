@@ -13,7 +13,7 @@ type Table = BTreeMap<(Space, Vec<u8>), Vec<u8>>;
 
 struct State {
     durable: Table,
-    /// What a reader sees.
+    /// All written rows, synced or not, as a reader sees them.
     written: Table,
     unsynced: VecDeque<Vec<Change>>,
     rng: ChaCha8Rng,

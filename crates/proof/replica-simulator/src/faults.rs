@@ -1,4 +1,4 @@
-//! What breaks, and how it becomes whole again.
+//! Injects faults and heals them.
 
 use rand::Rng;
 
@@ -120,7 +120,7 @@ impl World {
         self.next_fault_us = self.next_fault_us.max(at_us + 2_500_000);
     }
 
-    /// What a store has at this moment reaches its disk by itself.
+    /// Simulates a background flush of a store's current state.
     fn flush(&mut self, node: usize) {
         if let Some(life) = &self.nodes[node].life
             && let Err(e) = life.site.items.flush()

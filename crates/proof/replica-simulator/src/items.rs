@@ -17,7 +17,7 @@ use crate::observe::{Chain, Observed};
 use crate::rules::Rules;
 use crate::stage::Stage;
 
-/// What is on a node's disk besides the log; it outlives the node's processes.
+/// A node's on-disk item store; it outlives the node's processes.
 pub(crate) struct ItemsDisk {
     folder: PathBuf,
     /// The newest flushed state.
@@ -100,7 +100,7 @@ impl ItemsDisk {
     }
 }
 
-/// The store of one life of a node.
+/// The store of one incarnation of a node.
 pub(crate) struct Items {
     pub(crate) store: Store,
     folder: PathBuf,
@@ -128,7 +128,7 @@ impl Items {
         self.chains().remove(&partition);
     }
 
-    /// Makes the state of this moment the one that a crash leaves.
+    /// Makes the current state the one that survives a crash.
     pub(crate) fn flush(&self) -> io::Result<()> {
         self.store.flush()?;
         if self.disk.lies {
@@ -148,7 +148,7 @@ impl Items {
     }
 }
 
-/// A partition's machine that is watched: what it applies is compared with what the others did at the same place.
+/// A partition's state machine whose applied commands are compared with other replicas' at the same position.
 pub(crate) struct Watched {
     pub(crate) machine: Arc<dyn DurableMachine>,
     pub(crate) partition: u64,

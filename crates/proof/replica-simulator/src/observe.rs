@@ -1,4 +1,4 @@
-//! What a run must never show.
+//! The invariant violations that a run is checked for.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,18 +7,18 @@ use quorate_oracle::linearizability::Operation;
 /// A broken promise.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Breach {
-    /// Two replicas of a partition hold a lease at one moment.
+    /// Two replicas of a partition hold a lease at the same time.
     TwoLeases {
         /// The partition.
         partition: u64,
         /// Their nodes.
         nodes: (usize, usize),
     },
-    /// A machine applied another command at a place than another machine of its partition.
+    /// Two replicas of a partition applied different commands at the same position.
     Diverged {
         /// The partition.
         partition: u64,
-        /// Whose machine.
+        /// The node whose state machine diverged.
         node: usize,
         /// The place of the command in the partition's life.
         at: u64,
@@ -37,7 +37,7 @@ pub enum Breach {
     Miscounted {
         /// The counter.
         key: String,
-        /// What it shows.
+        /// The counter's final value.
         shown: u64,
         /// The least and the most that it may show.
         within: (u64, u64),
@@ -55,7 +55,7 @@ pub enum Breach {
     NotStarted(String),
 }
 
-/// What a machine applied, in order: how much, and a number that stands for all of it.
+/// The count and the running hash of the commands that a state machine has applied.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Chain {
     pub(crate) count: u64,
@@ -75,7 +75,7 @@ impl Chain {
     }
 }
 
-/// What machines have applied at each place of each partition's life, and who has led when.
+/// The commands applied at each position of each partition, and the history of leaderships.
 #[derive(Debug, Default)]
 pub(crate) struct Observed {
     applied: BTreeMap<(u64, u64), u64>,

@@ -1,9 +1,9 @@
 //! Where everything in the simulating thread gets its randomness: from the seed.
 //!
-//! Tokio draws the order in which it wakes who waits for one channel, hash maps their order, hosts their patience. All
-//! of that comes down to `getrandom`. The standard library calls it by a weak symbol so that a program may put its own
-//! in place ("a weak symbol allows interposition", `std::sys::random::linux`), which this module does. Tokio also counts
-//! the runtimes of the process, so a process simulates one seed.
+//! Tokio draws the order in which it wakes a channel's waiters, hash maps their order, hosts their election timeouts. All of that
+//! comes down to `getrandom`. The standard library calls it by a weak symbol so that a program may put its own in place ("a weak
+//! symbol allows interposition", `std::sys::random::linux`), which this module does. Tokio also counts the runtimes of the
+//! process, so a process simulates one seed.
 
 use std::cell::Cell;
 use std::fs::File;

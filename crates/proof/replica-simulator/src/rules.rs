@@ -1,4 +1,4 @@
-//! What the hosts and the machines below them keep to, and each of it broken.
+//! The rules that hosts and their hardware obey, each with a switch that breaks it.
 
 /// The rules of a run. The default keeps all of them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! A whole run: faults for a while, then calm, then judgement.
+//! A whole run: faults for a while, then calm, then the checks.
 
 use std::io;
 
@@ -12,12 +12,12 @@ const FAULTS_US: u64 = 16_000_000;
 /// How long it may take until all is quiet once they do not.
 const RECOVERY_US: u64 = 60_000_000;
 
-/// What a run came to.
+/// The result of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ran {
     /// Broken promises; none when all were kept.
     pub breaches: Vec<Breach>,
-    /// A number that stands for every message and everything told.
+    /// A hash of every message and logged event.
     pub hash: u64,
     /// Writes that were acknowledged.
     pub acknowledged: u64,
@@ -33,7 +33,7 @@ pub struct Ran {
     pub messages: u64,
     /// From the end of the faults until all was quiet.
     pub recovered_ms: u64,
-    /// What happened.
+    /// The run's event log.
     pub story: Vec<String>,
 }
 
@@ -74,7 +74,7 @@ fn run(seed: u64, rules: Rules) -> io::Result<Ran> {
             world.stage.scene().breach(Breach::Stuck(state));
             break;
         }
-        // Looking at everything is not for each step.
+        // The full check is too costly to run at every step.
         for _ in 0..20 {
             world.step()?;
         }

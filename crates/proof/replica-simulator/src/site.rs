@@ -1,4 +1,4 @@
-//! One life of a node: its host, its store, the replicas that run on it.
+//! One incarnation of a node: its host, its store, the replicas that run on it.
 
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
@@ -21,12 +21,12 @@ use crate::observe::{Breach, Observed};
 use crate::rules::Rules;
 use crate::stage::{Stage, node_id, voter};
 
-/// Time between two looks at the catalog.
+/// Interval for polling the catalog.
 const POLL_EVERY: Duration = Duration::from_millis(120);
 /// Longest change of voters.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// What is asked from outside.
+/// A request from a client or the controller.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Ask {
     Get(u64, Item),
@@ -38,7 +38,7 @@ pub(crate) enum Ask {
     Elect(u64),
 }
 
-/// What is answered.
+/// A node's response.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Said {
     Item(Option<Item>),
@@ -61,7 +61,7 @@ impl From<Refused> for Said {
     }
 }
 
-/// A host's way to the others.
+/// A host's connection to the simulated network.
 pub(crate) struct Wire {
     pub(crate) node: usize,
     pub(crate) stage: Stage,
@@ -194,7 +194,7 @@ impl Site {
             && self.replica(left).is_none()
             && self.catalog().places(left, self.node)
         {
-            // What it will have is not known before the left half runs.
+            // The right half's content is unknown until the left half runs.
             return Ok(());
         }
         let left = placement.split_off.and_then(|left| self.replica(left));
@@ -234,8 +234,8 @@ impl Site {
     async fn start_right_half(&self, done: SplitDone) {
         let left = done.left.0;
         let right = done.right.0;
-        // Those of the moment of the split, which all replicas have to begin with: no voters change between the decision
-        // and its publication.
+        // The voters at the time of the split, which all replicas have to begin with: no voters change between the decision and
+        // its publication.
         let voters = {
             let catalog = self.catalog();
             let born = catalog.partitions.get(&right).map(|p| &p.first_voters);

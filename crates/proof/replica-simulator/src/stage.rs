@@ -1,4 +1,4 @@
-//! What everything in a world shares: the time, the story, the messages on their way, and broken promises.
+//! A simulated world's shared state: the time, the event log, in-flight messages, and violations.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -22,7 +22,7 @@ pub(crate) const ASK: &str = "simulated.ask";
 const STORY_LINES_MAX: usize = 20_000;
 
 pub(crate) type Called = Result<Vec<u8>, CallError>;
-/// Who waits for an answer; taken by the first one that comes.
+/// The channel to a waiting caller. The first response takes it.
 pub(crate) type Reply = Arc<Mutex<Option<oneshot::Sender<Called>>>>;
 
 /// A message on its way.
@@ -43,7 +43,7 @@ pub(crate) enum Message {
     },
 }
 
-/// How bad the network is, in thousandths.
+/// The network's fault rates, in thousandths.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Weather {
     pub(crate) lost: u32,
@@ -69,7 +69,7 @@ impl Weather {
     };
 }
 
-/// The inside of a stage.
+/// The mutable state that all parts of a simulated world share.
 pub(crate) struct Scene {
     pub(crate) now_us: u64,
     pub(crate) weather: Weather,
@@ -77,7 +77,7 @@ pub(crate) struct Scene {
     pub(crate) cut: BTreeMap<(usize, usize), u32>,
     pub(crate) breaches: Vec<Breach>,
     pub(crate) story: Vec<String>,
-    /// Nodes whose host has stopped by itself, and in which life.
+    /// Nodes whose host has stopped by itself, and in which incarnation.
     pub(crate) stopped: BTreeSet<(usize, u32)>,
     pub(crate) messages: u64,
     hash: u64,
@@ -96,12 +96,12 @@ impl Scene {
         }
     }
 
-    /// A number that stands for all that happened.
+    /// A hash of all events so far.
     pub(crate) fn hash(&self) -> u64 {
         self.hash
     }
 
-    /// Tells something that happened.
+    /// Adds a line to the event log.
     pub(crate) fn note(&mut self, line: impl Into<String>) {
         let line = format!("{:9.3} {}", self.now_us as f64 / 1e6, line.into());
         self.digest(&line);
@@ -113,7 +113,7 @@ impl Scene {
         }
     }
 
-    /// Something too small to be told, which still has to be the same in each run.
+    /// Adds a minor event to the run's hash, without keeping it in the event log.
     fn detail(&mut self, line: &str) {
         let line = format!("{} {line}", self.now_us);
         self.digest(&line);

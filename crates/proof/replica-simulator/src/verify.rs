@@ -13,7 +13,7 @@ use crate::site::Site;
 use crate::world::World;
 
 impl World {
-    /// Whether the judgement is made already.
+    /// Whether a violation has already been found.
     pub(crate) fn is_broken(&self) -> bool {
         !self.stage.scene().breaches.is_empty()
     }
@@ -53,7 +53,7 @@ impl World {
         })
     }
 
-    /// Why nothing goes on.
+    /// Describes the world's state, to diagnose a stuck run.
     pub(crate) fn state(&self) -> String {
         let mut text = format!("{} clients at work", self.outside.history().at_work);
         for (number, placement) in self.placements() {
@@ -76,7 +76,7 @@ impl World {
         text
     }
 
-    /// Judges everything that was recorded.
+    /// Checks everything that was recorded.
     pub(crate) fn verify(&mut self) {
         let verdict = check_linearizability(&self.outside.history().operations);
         let mut breaches: Vec<Breach> = verdict

@@ -90,7 +90,7 @@ impl Clocked {
     }
 }
 
-/// A life of a node. Its parts end in this order.
+/// One incarnation of a node. Its fields drop in this order.
 pub(crate) struct Life {
     pub(crate) clock: Clocked,
     pub(crate) site: Arc<Site>,
@@ -109,7 +109,7 @@ pub(crate) struct Node {
     pub(crate) starts_us: u64,
 }
 
-/// Everything.
+/// The entire simulated world.
 pub(crate) struct World {
     pub(crate) rules: Rules,
     pub(crate) rng: ChaCha8Rng,
@@ -353,7 +353,7 @@ impl World {
                 Message::Answer { answer, reply, .. } => {
                     let waiting = reply.lock().expect("no holder panics").take();
                     if let Some(waiting) = waiting {
-                        // Who gave up waiting hears nothing.
+                        // The caller may have stopped waiting.
                         let _ = waiting.send(answer);
                     }
                 }
@@ -361,7 +361,7 @@ impl World {
         }
     }
 
-    /// What is never to be seen at any moment.
+    /// Checks the invariants that must hold at all times.
     fn poll(&mut self, now_us: u64) {
         let mut leases: Vec<(u64, usize)> = Vec::new();
         let mut breaches = Vec::new();

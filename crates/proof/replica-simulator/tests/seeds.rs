@@ -65,7 +65,7 @@ fn one_seed() {
 struct Told {
     seed: u64,
     kept: bool,
-    /// What the run came to, in a line.
+    /// A one-line summary of the run.
     ran: String,
     breaches: Vec<String>,
     all: String,

@@ -23,7 +23,7 @@ const STANDBY_LOSS_MS: u64 = 1_500;
 const CAUGHT_UP_WRITES: usize = 40;
 
 impl World {
-    /// The agent looks after so many milliseconds, or earlier when it is to anyway.
+    /// Schedules the agent's next poll after this many milliseconds, unless one is due earlier.
     pub(crate) fn wake(&mut self, node: usize, ms: u64) {
         let at = self.now + ms.max(1);
         let agent = &mut self.nodes[node].agent;
@@ -44,7 +44,7 @@ impl World {
         }
     }
 
-    /// A look: what is next is put into the queue.
+    /// One poll of the agent, which queues its next effects.
     pub(crate) fn poll(&mut self, node: usize) {
         if self.nodes[node].agent.busy || !self.nodes[node].up {
             return;

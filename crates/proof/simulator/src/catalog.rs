@@ -12,7 +12,7 @@ use crate::world::{Event, Proposal, World};
 /// How long voters bear a leader that does not answer.
 const ELECTION_TIMEOUT_MS: u64 = 500;
 
-/// What a quorum agrees on.
+/// The catalog's committed state and its leadership.
 #[derive(Debug, Default)]
 pub(crate) struct Region {
     pub(crate) store: Store,

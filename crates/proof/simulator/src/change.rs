@@ -19,7 +19,7 @@ pub(crate) enum Change {
     Address,
     /// Writes the record as it is, so that every conditional write that was decided before fails.
     Claim,
-    /// Another life of a standby, unless it may be promoted.
+    /// A new incarnation of a standby, unless it may be promoted.
     Anew,
     RolledBack,
     Serving(u64),

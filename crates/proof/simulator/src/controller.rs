@@ -10,7 +10,7 @@ use quorate_rds::model::{Desired, Order};
 use crate::record::{Database, NODES, database, index_of, node_id};
 use crate::world::{Event, Proposal, World};
 
-/// Time between two looks.
+/// Interval between the controller's polls.
 const POLL_EVERY_MS: u64 = 200;
 /// How long a standby's zone may stay away before another zone gets the standby.
 const REPLACE_AFTER_MS: u64 = 6_000;

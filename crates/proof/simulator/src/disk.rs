@@ -1,4 +1,4 @@
-//! What lies on a node's disk: a log with its timelines, and the marker of the copy.
+//! A node's simulated disk: a log with its timelines, and the marker of the copy.
 //!
 //! Timelines are numbered as PostgreSQL numbers them without an archive: the parent's number and one. So two copies
 //! that were promoted from the same parent carry the same number, and the tools see no difference between them.

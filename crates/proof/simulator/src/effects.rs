@@ -1,4 +1,4 @@
-//! What an agent does to its disk, its engine and the catalog, one effect at a time: a node can die between any two.
+//! An agent's actions on its disk, its engine and the catalog, one effect at a time: a node can die between any two.
 
 use quorate_base::Epoch;
 use quorate_rds::decide::stream::{
@@ -28,9 +28,9 @@ pub(crate) enum Effect {
     /// Brings the view up to what is committed.
     Newest,
     Change(Change),
-    /// Goes on only while the newest word is that this node leads at the epoch.
+    /// Goes on only while the latest catalog state says that this node leads at the epoch.
     CheckPrimary(u64),
-    /// Removes the copy if the newest word is that nobody wants it.
+    /// Removes the copy if the latest catalog state says that nobody wants it.
     Leave,
     StopEngine,
     RemoveData,
@@ -64,11 +64,11 @@ pub(crate) enum Effect {
 enum Ended {
     /// The next one, after so long.
     Next(u64),
-    /// The same again, after a moment: a condition does not hold yet.
+    /// Retry the same effect shortly: a condition does not hold yet.
     Again,
     /// An answer will come.
     Await,
-    /// Not done; the agent looks again after a pause.
+    /// Not done; the agent polls again after a pause.
     Failed,
 }
 
@@ -361,7 +361,7 @@ impl World {
         Ended::Next(self.pick(5, 100))
     }
 
-    /// Names the standby in the configuration; it takes effect a moment later.
+    /// Names the standby in the configuration; it takes effect asynchronously.
     fn name(&mut self, node: usize, names: Option<SyncName>) {
         let delay = self.pick(1, 60);
         if let Some(engine) = self.nodes[node].engine.as_mut() {

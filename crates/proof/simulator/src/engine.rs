@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::node::Local;
 
-/// Whom commits wait for.
+/// The synchronous standby that commits wait for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SyncName {
     /// A standby that does not exist: the barrier's first half.
@@ -26,7 +26,7 @@ pub(crate) enum Exit {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Peer {
     pub(crate) connection: u64,
-    /// What it has on disk, as it last said; none before it said anything.
+    /// The follower's last reported flush position; none before its first report.
     pub(crate) flushed: Option<usize>,
     /// Where to send from.
     pub(crate) from: usize,
@@ -41,14 +41,14 @@ pub(crate) struct Engine {
     pub(crate) leads: bool,
     /// The epoch at which it was started or promoted as leader.
     pub(crate) epoch: u64,
-    /// What the configuration names.
+    /// The configured synchronous standby.
     pub(crate) sync_named: Option<SyncName>,
-    /// What commits go by, a moment later.
+    /// The synchronous standby in effect, which follows the configuration with a delay.
     pub(crate) sync: Option<SyncName>,
     /// Writes that wait: position after the write, and the write.
     pub(crate) waiting: BTreeMap<usize, u64>,
     pub(crate) peers: BTreeMap<usize, Peer>,
-    /// Whom it follows, and over which connection to which run.
+    /// The upstream node, with the connection and the upstream's run.
     pub(crate) upstream: Option<usize>,
     pub(crate) connection: Option<(u64, u64)>,
     pub(crate) heard_at: u64,

@@ -1,4 +1,4 @@
-//! What breaks, and how it becomes whole again.
+//! Injects faults and heals them.
 
 use quorate_control::Txn;
 use quorate_rds::model::Order;
@@ -122,7 +122,7 @@ impl World {
         zone.lease_until = None;
         // A voter comes back as a follower.
         self.region.leader = self.region.leader.filter(|leader| *leader != node);
-        // What comes round again does so for the next life too.
+        // Periodic events continue in the node's next incarnation.
         for event in deferred {
             if matches!(
                 event,

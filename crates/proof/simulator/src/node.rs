@@ -14,7 +14,7 @@ use crate::world::Event;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(crate) struct Local(pub(crate) u64);
 
-/// What a node's agent keeps in mind.
+/// The in-memory state of a node's agent.
 #[derive(Debug, Default)]
 pub(crate) struct Agent {
     /// Effects still to be carried out.
@@ -22,14 +22,14 @@ pub(crate) struct Agent {
     /// Raised with each plan and each answer: an answer or a timeout of an older one is not for us.
     pub(crate) turn: u64,
     pub(crate) busy: bool,
-    /// When it looks next, and the number of that look.
+    /// The time and the sequence number of the next poll.
     pub(crate) inspect: Option<u64>,
     pub(crate) poll_token: u64,
     pub(crate) attempts: u32,
     /// The run of the engine that it knows of.
     pub(crate) engine: Option<u64>,
     pub(crate) crashed: bool,
-    /// Whom PostgreSQL waits for: node and incarnation.
+    /// The standby that PostgreSQL waits for: node and incarnation.
     pub(crate) waits_for: Option<(usize, u32)>,
     /// A declaration "in sync" was sent, and no later word of the catalog denies it.
     pub(crate) promised: bool,
@@ -38,7 +38,7 @@ pub(crate) struct Agent {
     pub(crate) silent_since: Option<u64>,
 }
 
-/// What the voter of a node that leads, or believes to lead, keeps.
+/// The state of a catalog voter that leads, or believes that it does.
 #[derive(Debug)]
 pub(crate) struct Leading {
     pub(crate) term: u64,
@@ -53,7 +53,7 @@ pub(crate) struct Leading {
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) up: bool,
-    /// Raised when it is killed: what was meant for an earlier life is dropped.
+    /// The node's incarnation, incremented when it is killed. Events for an earlier one are dropped.
     pub(crate) life: u32,
     pub(crate) process_paused: bool,
     pub(crate) zone_paused: bool,
@@ -71,7 +71,7 @@ pub(crate) struct Node {
     pub(crate) engine: Option<Engine>,
     pub(crate) last_exit: Exit,
     pub(crate) agent: Agent,
-    /// What came while it was paused.
+    /// Events that arrived while the node was paused.
     pub(crate) deferred: Vec<Event>,
 }
 

@@ -1,4 +1,4 @@
-//! What the checkers are given, and what they found.
+//! The histories that the checkers get, and the violations that they find.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +24,7 @@ const WRONG_FOR_MS: u64 = 5_000;
 pub enum Breach {
     /// The ledger of the last primary does not hold what was acknowledged.
     Ledger(LedgerVerdict),
-    /// Epochs.
+    /// Epoch fencing was violated.
     Fencing(FencingBreach),
     /// A member was promoted that should not have been.
     Promotion(PromotionBreach),
@@ -151,7 +151,7 @@ impl World {
             .unwrap_or_default()
     }
 
-    /// The catalog was changed: a promotion is judged at this moment.
+    /// Observes a catalog commit, and checks any promotion in it.
     pub(crate) fn observe_commit(&mut self, before: Option<&Database>) {
         let Some(after) = database(&self.region.store).map(|stored| stored.record) else {
             return;

@@ -15,7 +15,7 @@ const KEY: &str = "rds/instance/db";
 /// Nodes, one a zone.
 pub(crate) const NODES: usize = 3;
 
-/// What `rds::Instance` holds as far as decisions about members hang on it.
+/// The fields of `rds::Instance` on which decisions about members depend.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Database {
     pub(crate) topology: Topology,
@@ -62,7 +62,7 @@ pub(crate) fn index_of(node: &NodeId) -> usize {
 const DECODED_MAX: usize = 8;
 
 thread_local! {
-    /// Records as they were decoded, by their bytes. Views share these, and agents look far more often than the record changes.
+    /// Records as they were decoded, by their bytes. Views share these, and agents poll far more often than the record changes.
     static DECODED: RefCell<VecDeque<(Entry, Stored<Database>)>> = const { RefCell::new(VecDeque::new()) };
 }
 

@@ -25,7 +25,7 @@ pub struct Rules {
     pub no_fence: bool,
     /// A declaration whose outcome is unknown counts as not made.
     pub forget_unknown_declaration: bool,
-    /// A leader starts after reading the catalog, without a write that outdates those of its node's earlier life.
+    /// A leader starts after reading the catalog, without a write that outdates those of its node's earlier incarnation.
     pub start_without_claim: bool,
     /// Waiting for one standby counts as waiting for the one that took its place.
     pub wait_for_any: bool,
@@ -35,6 +35,6 @@ pub struct Rules {
     pub remove_before_copy: bool,
     /// A standby that was replaced removes its copy before the other one is whole.
     pub leave_at_once: bool,
-    /// What a deposed leader's controller decides is handed on to the leader that replaced it.
+    /// A deposed leader's controller forwards its decisions to the new leader.
     pub forward_decisions: bool,
 }

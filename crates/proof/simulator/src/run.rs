@@ -1,4 +1,4 @@
-//! A whole run: faults for a while, then calm, then a time without the standby, then judgement.
+//! A whole run: faults for a while, then calm, then a time without the standby, then the checks.
 
 use quorate_rds::model::{MemberState, Topology};
 
@@ -17,12 +17,12 @@ const AFTERWARDS_MS: u64 = 2_000;
 const ALONE_MS: u64 = 20_000;
 /// Within this a primary without its standby acknowledges writes again, though its engine may have ended as well.
 const ALONE_WITHIN_MS: u64 = 12_000;
-/// What nodes that were paused had before them is done by then.
+/// Time for resumed nodes to finish their pending work.
 const SETTLES_MS: u64 = 1_000;
-/// What was on its way when the standby went is acknowledged by then, and the region knows that it has ended.
+/// Time after the standby's loss by which in-flight writes are acknowledged, and the region knows of the loss.
 const ON_ITS_WAY_MS: u64 = 500;
 
-/// What a run came to.
+/// The result of a run.
 #[derive(Debug, Clone)]
 pub struct Ran {
     /// Broken promises; none when all were kept.

@@ -80,7 +80,7 @@ impl World {
             return;
         };
         let run = engine.run;
-        // One more, so that rounding never rings early.
+        // One more, so that rounding never fires the timer early.
         let at = engine.deadline.0 * 1_000 / self.nodes[node].rate + 1;
         self.after(at.saturating_sub(self.now), Event::Guard(node, run));
     }

@@ -1,4 +1,4 @@
-//! The world: what is, and what happens next.
+//! The simulated world's state and event queue.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -21,7 +21,7 @@ pub(crate) struct Proposal {
     pub(crate) from: usize,
     pub(crate) life: u32,
     pub(crate) txn: Txn,
-    /// Whom the answer is for: the agent's turn; none for the controller.
+    /// The response's recipient: the agent's turn; none for the controller.
     pub(crate) turn: Option<u64>,
     /// The term in which it must be made, if that matters.
     pub(crate) term: Option<u64>,
@@ -29,10 +29,10 @@ pub(crate) struct Proposal {
     pub(crate) until: u64,
 }
 
-/// What can happen.
+/// A simulation event.
 #[derive(Debug, Clone)]
 pub(crate) enum Event {
-    /// The agent of a node looks, if it has nothing else to do.
+    /// The agent of a node polls, if it has nothing else to do.
     Poll(usize, u64),
     /// The agent carries out its next effect.
     Act(usize, u64),
@@ -44,23 +44,23 @@ pub(crate) enum Event {
     AskNewest(usize, u32, u64),
     /// A proposal reaches the catalog.
     Propose(Proposal),
-    /// What became of an agent's proposal.
+    /// The outcome of an agent's proposal arrives.
     Answered(usize, u64, Outcome, Store),
-    /// What became of a controller's proposal.
+    /// The outcome of a controller's proposal arrives.
     Decided(usize),
     /// A watch brings a newer catalog.
     Watch(usize, Store),
     /// A node renews its session.
     Renew(usize),
-    /// A renewal reaches the leader: node, its life, when it was sent by its clock, to whom.
+    /// A renewal reaches the leader: node, its incarnation, when it was sent by its clock, to whom.
     Renewal(usize, u32, Local, usize),
     /// The leader asks its quorum: as above, when it was received by its clock, in which term.
     Confirm(usize, u32, Local, usize, Local, u64),
     /// The leader's answer: when the renewal was sent, and the catalog that the view must reach.
     Renewed(usize, Local, Store),
-    /// The controller beside a leader looks.
+    /// The controller beside a leader polls.
     Control(usize),
-    /// Voters look whether the leader still leads.
+    /// Voters check whether the leader still leads.
     Election,
     /// Followers connect, upstreams send.
     Stream(usize),
@@ -86,7 +86,7 @@ pub(crate) enum Event {
     Break,
     /// A node is killed, for so long.
     Kill(usize, u64),
-    /// Something is whole again.
+    /// A fault heals.
     Heal(Fault),
 }
 
@@ -121,7 +121,7 @@ impl Event {
     }
 }
 
-/// Everything that there is.
+/// The entire simulated world.
 pub(crate) struct World {
     pub(crate) rules: Rules,
     pub(crate) rng: ChaCha8Rng,

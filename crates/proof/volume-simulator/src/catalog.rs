@@ -1,4 +1,4 @@
-//! The catalog: one register, read and changed at once. In production it is a Raft group.
+//! Model of the catalog: one atomic register. In production it is a Raft group.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ impl Catalog {
         }
     }
 
-    /// An epoch that nobody else was given, with the memberships at that moment.
+    /// Allocates a unique epoch, and returns it with the current memberships.
     pub(crate) fn take_over(&mut self) -> (VolumeEpoch, BTreeMap<GroupIndex, Membership>) {
         self.epoch = self.epoch.next();
         (self.epoch, self.groups.clone())
@@ -34,7 +34,7 @@ impl Catalog {
         index
     }
 
-    /// Puts a copy with a number of its own beside a suspect.
+    /// Starts replacing a suspect copy: adds a copy with a new number to its group.
     pub(crate) fn double(&mut self, index: GroupIndex, suspect: u32) -> Option<u32> {
         let doubled = self.groups.get(&index)?.doubled(suspect, self.next_copy)?;
         self.groups.insert(index, doubled);
@@ -42,7 +42,8 @@ impl Catalog {
         Some(self.next_copy - 1)
     }
 
-    /// The suspect goes. Only the writer of the last epoch may say so, of the membership that it has confirmed.
+    /// Completes a replacement by dropping the suspect copy. Only the latest epoch's writer may do so, for the membership that it
+    /// has confirmed.
     pub(crate) fn keep_new(
         &mut self,
         index: GroupIndex,
@@ -59,7 +60,7 @@ impl Catalog {
         settled.is_some_and(|settled| self.groups.insert(index, settled).is_some())
     }
 
-    /// The added copy goes: nothing rests on it.
+    /// Rolls a replacement back by dropping the added copy, on which nothing depends.
     pub(crate) fn go_back(&mut self, index: GroupIndex) -> bool {
         let settled = self.groups.get(&index).and_then(|g| g.settled(false));
         settled.is_some_and(|settled| self.groups.insert(index, settled).is_some())

@@ -3,7 +3,7 @@
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-/// Numbers from the seed.
+/// A seeded random number generator.
 #[derive(Debug)]
 pub(crate) struct Chance(ChaCha8Rng);
 

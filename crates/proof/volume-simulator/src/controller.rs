@@ -1,4 +1,4 @@
-//! The controller: has somebody open the volume when nobody writes, and replaces copies.
+//! The controller: starts a writer when there is none, and replaces copies.
 
 use quorate_volume::protocol::GroupIndex;
 
@@ -89,7 +89,7 @@ impl World {
         for copy in before.difference(&after) {
             let place = Place { group, copy: *copy };
             stage.damaged.remove(&place);
-            // Some stay behind for a while, and go on as if nothing had happened.
+            // Some dropped copies linger on their node, and keep running as if they were still in the group.
             if stage.chance.percent(70)
                 && let Some(node) = stage.places.remove(&place)
             {

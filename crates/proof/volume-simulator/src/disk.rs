@@ -1,4 +1,4 @@
-//! What a node's disk holds of one copy: pages up to a base, and a log of what was handed to it since.
+//! The on-disk state of one copy: pages up to a base LSN, and a log of later entries.
 
 use std::collections::BTreeMap;
 
@@ -7,17 +7,16 @@ use quorate_volume::protocol::{Lsn, Record, SegmentState, VolumeEpoch};
 use crate::chance::Chance;
 use crate::live::Pages;
 
-/// What is handed to a store; each is written whole or not at all.
+/// An entry of a store's log, written atomically.
 #[derive(Debug, Clone)]
 pub(crate) enum Entry {
     Record(Record),
     State {
         state: SegmentState,
-        /// Records above the LSN of a lower epoch go, of those that came before.
+        /// Discards the earlier records that are above the LSN and of a lower epoch.
         discard: Vec<(Lsn, VolumeEpoch)>,
     },
-    /// Pages take the place of all records up to `base`. The state goes with them: `base` must not stand above what it
-    /// says to be complete.
+    /// Pages replace all records up to `base`. The state is written with them: `base` must not exceed its complete LSN.
     Pages {
         state: SegmentState,
         base: Lsn,
@@ -26,7 +25,7 @@ pub(crate) enum Entry {
     },
 }
 
-/// What a store finds when it starts.
+/// The state that a store recovers at startup.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Content {
     pub(crate) state: SegmentState,
@@ -55,7 +54,7 @@ impl Disk {
         }
     }
 
-    /// What the log makes of the pages.
+    /// Replays the log over the pages.
     pub(crate) fn content(&self) -> Content {
         let mut content = self.checkpoint.clone();
         for entry in &self.log {
@@ -64,12 +63,12 @@ impl Disk {
         content
     }
 
-    /// A bit flips: one record is gone, or the log from some entry on. What is found afterwards lacks it.
+    /// Simulates a bit flip, which loses one record or the log's tail.
     pub(crate) fn flip(&mut self, chance: &mut Chance) -> bool {
         if self.log.is_empty() {
             return false;
         }
-        // Rather what was written last: other copies may lack it.
+        // Prefer recent entries: other copies may lack them.
         let from_end = if chance.percent(70) { 8 } else { usize::MAX };
         let hit = self.log.len() - 1 - chance.below(self.log.len().min(from_end));
         if matches!(self.log[hit], Entry::Record(_)) && chance.percent(50) {

@@ -1,4 +1,4 @@
-//! What breaks, within what the quorums bear.
+//! Fault injection, within the limits that the quorums tolerate.
 
 use std::collections::BTreeSet;
 
@@ -107,8 +107,8 @@ impl World {
         (0..nodes / 3).map(|i| (first + i) % nodes).collect()
     }
 
-    /// A third of the nodes is cut off while the writer goes on with the others. Then they are back, another third is cut
-    /// off, and another host opens: its quorum meets the writer's where it is smallest, and there copies are damaged.
+    /// Partitions a third of the nodes from the writer, then heals them, partitions another third and starts a new writer. The
+    /// two writers' quorums overlap minimally, and copies in the overlap are damaged.
     fn begin_swap(&mut self) {
         let nodes = self.nodes.len();
         let first = self.stage.chance.below(nodes);
@@ -141,7 +141,7 @@ impl World {
         self.schedule(lasts, Event::Heal);
     }
 
-    /// A writer is left alone with a third of the nodes, and another host opens. Readers reach everybody.
+    /// Isolates a writer with a third of the nodes, and starts a new writer. Readers reach all nodes.
     fn leave_alone(&mut self) {
         let hosts = self.hosts.len();
         let writes = |host: &usize| self.hosts[*host].session().is_some();
@@ -210,8 +210,8 @@ impl World {
         }
     }
 
-    /// A copy on a node that is down loses what was synced: one record, or its log from some entry on, promises and
-    /// histories with it. One copy of a group at a time: four copies that sealed meet four that wrote in two.
+    /// Corrupts a copy on a stopped node: it loses one synced record or its log's tail, including promises and histories. Only
+    /// one copy per group at a time, because recovery and write quorums overlap in two.
     fn flip(&mut self, node: usize, place: Place) {
         let stage = &mut self.stage;
         let others = stage.damaged.keys().filter(|d| d.group == place.group);
@@ -245,7 +245,7 @@ impl World {
         }
     }
 
-    /// Copies that have again what they had lost are as good as the others.
+    /// Clears the damage mark of copies that have been repaired.
     pub(crate) fn forget_repaired(&mut self) {
         let nodes = &self.nodes;
         let places = &self.stage.places;

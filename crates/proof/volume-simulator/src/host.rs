@@ -18,7 +18,7 @@ pub(crate) enum Role {
 #[derive(Debug, Default)]
 pub(crate) struct Host {
     pub(crate) role: Role,
-    /// The process stands still until then; what comes is handled afterwards.
+    /// The process is paused until this time; incoming messages are handled afterwards.
     pub(crate) paused_until: u64,
 }
 
@@ -101,7 +101,7 @@ impl Host {
         true
     }
 
-    /// Whether the writer of the last epoch lets the replaced copy of a group go.
+    /// Whether the latest epoch's writer allows a group's replaced copy to be dropped.
     pub(crate) fn lets_go(&self, group: GroupIndex, stage: &mut Stage) -> bool {
         let filled = !stage.rules.settles_unfilled;
         let Some(session) = self.session() else {

@@ -1,4 +1,4 @@
-//! What has happened, as an observer sees it who misses nothing: every record made, every recovery, every acknowledgement.
+//! The ground truth of a run: every record, recovery and acknowledgement.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ pub(crate) struct Ledger {
     by_page: BTreeMap<PageId, Vec<Lsn>>,
     /// The history that each recovery decided on.
     pub(crate) decided: BTreeMap<VolumeEpoch, CutHistory>,
-    /// Those that were finished: these writers wrote.
+    /// The histories of the recoveries that finished, and whose writers could write.
     pub(crate) finished: BTreeMap<VolumeEpoch, CutHistory>,
     /// Each writer's last acknowledgement.
     pub(crate) acknowledged: BTreeMap<VolumeEpoch, Lsn>,

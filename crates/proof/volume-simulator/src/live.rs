@@ -26,7 +26,7 @@ pub(crate) struct Live {
     pub(crate) is_log_only: bool,
     pub(crate) records: BTreeMap<Lsn, Record>,
     pub(crate) read_point: Lsn,
-    /// What the store last wrote.
+    /// The state that the store last persisted.
     written: SegmentState,
 }
 
@@ -44,7 +44,7 @@ impl Live {
         }
     }
 
-    /// Does what the segment wants stored, and says what is to be synced.
+    /// Applies the segment's storage effects, and returns the entries to sync.
     pub(crate) fn store(
         &mut self,
         stored: &Stored,
@@ -75,7 +75,7 @@ impl Live {
         entries
     }
 
-    /// Makes pages of what nobody reads as it was any more.
+    /// Coalesces records into pages, where no reader needs the older versions.
     pub(crate) fn coalesce(&mut self, rules: Rules) -> Option<Entry> {
         let base = self.segment.coalescible(self.read_point);
         if base <= self.base {
@@ -125,7 +125,7 @@ impl Live {
         }
     }
 
-    /// What the segment would say if it were sealed, without a promise.
+    /// The segment's state in the form of a `Sealed` reply, without promising an epoch.
     pub(crate) fn tell(&self) -> Option<Sealed> {
         let state = self.segment.state();
         let speaker = Speaker {

@@ -1,4 +1,4 @@
-//! What goes over the network.
+//! Network messages.
 
 use bytes::Bytes;
 use quorate_volume::protocol::{
@@ -8,7 +8,7 @@ use quorate_volume::protocol::{
 
 use crate::live::Pages;
 
-/// Nodes, hosts and readers, counted through.
+/// The index of a node, host or reader, in one shared numbering.
 pub(crate) type Endpoint = usize;
 
 /// One copy of one protection group.
@@ -23,42 +23,42 @@ pub(crate) struct Place {
 pub(crate) struct Reached {
     pub(crate) from: Place,
     pub(crate) speaker: Speaker,
-    /// How often the node has started: a copy of a later start may have less.
+    /// The node's boot count: a copy may have fewer records after a restart.
     pub(crate) boot: u64,
     pub(crate) result: Result<Lsn, Refusal>,
 }
 
-/// What a copy sends a peer that asked.
+/// A copy's reply to a peer's gossip request.
 #[derive(Debug, Clone)]
 pub(crate) struct Followers {
     pub(crate) history: Option<CutHistory>,
     pub(crate) records: Vec<Record>,
     pub(crate) complete: Complete,
-    /// Where the peer's pages stand, and the pages, when the asker lacks what they hold.
+    /// The peer's base LSN and pages, if the requester lacks records that were coalesced into them.
     pub(crate) pages: Option<(Lsn, Pages)>,
 }
 
-/// A view's question for a page.
+/// A view's request for a page.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Read {
     pub(crate) view: u64,
     pub(crate) page: PageId,
     /// The group's last record in the view.
     pub(crate) need: Lsn,
-    /// The view's place in the log, and the epoch of the history that it goes by.
+    /// The view's read point, and the epoch of its history.
     pub(crate) at: Lsn,
     pub(crate) epoch: VolumeEpoch,
 }
 
-/// What came of it.
+/// The result of a page read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Page {
     Value(Bytes),
     /// The copy does not reach that far.
     Behind,
-    /// What the view needs has been coalesced with what came after it.
+    /// The version that the view needs has been coalesced with later records.
     TooOld,
-    /// A recovery has cut off what the view shows.
+    /// A recovery has truncated records that the view includes.
     Overruled,
 }
 

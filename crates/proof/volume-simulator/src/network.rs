@@ -1,4 +1,4 @@
-//! The network: lost, late, repeated, in another order, cut one way or both.
+//! The simulated network: loss, delay, duplication, reordering, and one-way or two-way partitions.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ impl Network {
         }
     }
 
-    /// After how many ms the message arrives, each time that it does.
+    /// The delay in ms of each delivery of a message.
     pub(crate) fn arrivals(
         &self,
         from: Endpoint,
@@ -55,7 +55,7 @@ impl Network {
         (0..times).map(|_| delay()).collect()
     }
 
-    /// Cuts everybody in `one` off from everybody else below `others`, or only what comes from them.
+    /// Partitions the endpoints in `one` from all others below `others`, in both directions or in one.
     pub(crate) fn cut(&mut self, one: &BTreeSet<Endpoint>, others: usize, both_ways: bool) {
         for inside in one {
             for outside in (0..others).filter(|outside| !one.contains(outside)) {

@@ -1,5 +1,4 @@
-//! A node: copies of groups, one log for all of them, and the rule that an answer leaves only when all that was handed to
-//! the log before is synced.
+//! A node: copies of groups that share one log. A reply is sent only after all earlier log entries are synced.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -22,9 +21,9 @@ pub(crate) struct Node {
     pub(crate) sync_ms: u64,
     pub(crate) disks: BTreeMap<Place, Disk>,
     pub(crate) copies: BTreeMap<Place, Live>,
-    /// As it last heard of them.
+    /// The node's possibly stale view of the memberships.
     pub(crate) memberships: BTreeMap<GroupIndex, Membership>,
-    /// The highest promise of each copy that has left the node.
+    /// The highest epoch that each copy has promised in a reply.
     pub(crate) promised: BTreeMap<Place, VolumeEpoch>,
     /// Handed to the log and not synced.
     log: VecDeque<(Place, Entry)>,
@@ -175,7 +174,7 @@ impl Node {
         }
     }
 
-    /// Stops it. Some of what was not synced is on the disk all the same, in its order.
+    /// Crashes the node. A prefix of the unsynced entries survives.
     pub(crate) fn crash(&mut self, chance: &mut Chance) {
         let kept = chance.below(self.log.len() + 1);
         for (place, entry) in self.log.drain(..).take(kept) {
@@ -208,7 +207,7 @@ struct Addressee {
     duty: PagesDuty,
 }
 
-/// What the copy does with a message: what is to be synced, and the answer.
+/// Handles a message for a copy. Returns the entries to sync, and the reply.
 fn respond(
     copy: &mut Live,
     Addressee { place, boot, duty }: Addressee,
@@ -266,7 +265,7 @@ fn respond(
             };
             (Vec::new(), Some(answer))
         }
-        // An answer ends with the process that asked for it.
+        // A reply is dropped if the requesting process has restarted.
         Body::Pulled {
             boot: of,
             followers,

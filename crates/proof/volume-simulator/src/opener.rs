@@ -1,4 +1,4 @@
-//! Drives an `Opening`: sends what it wants again and again, gives up after some time and begins anew.
+//! Drives an `Opening`: resends its requests, and starts over after a timeout.
 
 use quorate_volume::protocol::{
     CutHistory, GroupSizes, Opening, Refusal, Sealed, Speaker, VolumeEpoch, Wanted, Writer,
@@ -15,7 +15,7 @@ pub(crate) struct Opener {
     opening: Opening,
     gives_up: u64,
     is_decided: bool,
-    /// Its epoch or its membership is not the last one any more.
+    /// Its epoch or its membership is stale.
     is_refused: bool,
 }
 

@@ -49,7 +49,7 @@ impl Node {
         }
     }
 
-    /// Lets go of records that nobody needs one by one. False if there were none.
+    /// Coalesces records that are no longer needed individually. False if there were none.
     pub(crate) fn coalesce(&mut self, place: Place, rules: Rules) -> bool {
         let entries = match self.duty(place) {
             PagesDuty::Coalesce => Vec::from_iter(

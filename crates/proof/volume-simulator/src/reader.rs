@@ -14,12 +14,12 @@ use crate::stage::Stage;
 struct ReaderPoll {
     memberships: BTreeMap<GroupIndex, Membership>,
     answers: BTreeMap<GroupIndex, BTreeMap<u32, Sealed>>,
-    /// What was acknowledged before: the view has to show it.
+    /// The highest LSN acknowledged before the view was opened; the view must include it.
     acknowledged: Lsn,
     /// How many copies were damaged until then; nothing when one of them still is: three copies may then miss what four had.
     damaged: Option<u64>,
     gives_up: u64,
-    /// The highest VDL that the round before was told of.
+    /// The highest VDL reported in the previous round.
     known: Option<Lsn>,
 }
 
@@ -29,7 +29,7 @@ struct ReaderView {
     history: CutHistory,
     tails: BTreeMap<GroupIndex, Lsn>,
     of_writer: bool,
-    /// Whether what it shows is promised.
+    /// Whether the protocol's guarantees apply to this view.
     is_sure: bool,
     ends: u64,
 }
@@ -45,12 +45,12 @@ enum Role {
 #[derive(Debug, Default)]
 pub(crate) struct Reader {
     role: Role,
-    /// The number of its view; answers to others are not heard.
+    /// The view's id; replies for other views are ignored.
     view: u64,
 }
 
 impl Reader {
-    /// `number` is one that no view has.
+    /// Advances the reader. `number` is an unused view id.
     pub(crate) fn tick(&mut self, number: u64, writer: Option<&Writer>, stage: &mut Stage) {
         match &self.role {
             Role::Idle if stage.is_quiet || stage.chance.percent(30) => {
@@ -152,8 +152,8 @@ impl Reader {
             self.role = Role::Idle;
             return;
         }
-        // A group that answered early may lack what another one was told of later. Who is asked once that is known to be
-        // complete has it.
+        // A group that replied early may lack records below a VDL that another group reported later. A query sent after that
+        // report finds them.
         let told = poll.answers.values().flat_map(BTreeMap::values);
         let known = told.map(|sealed| sealed.complete.vdl).max();
         if poll.known != known && !stage.rules.polls_once {

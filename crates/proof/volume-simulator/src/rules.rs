@@ -7,15 +7,15 @@ pub struct Rules {
     pub acknowledges_at_three: bool,
     /// Answers leave a node before its disk has synced.
     pub answers_before_sync: bool,
-    /// A writer takes its history for adopted, and the copies for filled, before they say so.
+    /// A writer assumes that the copies have adopted its history and caught up, before they confirm it.
     pub writes_before_adoption: bool,
     /// A node's store keeps records that became void.
     pub keeps_void_records: bool,
     /// A node's store does not write promises and histories down.
     pub forgets_state: bool,
-    /// Pages are written without what was told to be complete.
+    /// Pages are persisted without the segment's state, which has the complete LSN.
     pub pages_without_state: bool,
-    /// A replaced copy goes before the other one is filled.
+    /// A replaced copy is dropped before its replacement has caught up.
     pub settles_unfilled: bool,
     /// A page is read as of the volume's LSN instead of its group's last record.
     pub reads_above_tail: bool,
@@ -23,7 +23,7 @@ pub struct Rules {
     pub uses_groups_of_others: bool,
     /// A view is made of answers that were given while a writer went on, without asking again.
     pub polls_once: bool,
-    /// A node shows a view what a recovery has cut off.
+    /// A node serves a view whose records a recovery has truncated.
     pub shows_overruled: bool,
     /// Two copies of a group may lose synced records at the same time: more than the quorums bear.
     pub damages_two: bool,

@@ -1,4 +1,4 @@
-//! One seed: a time with faults, then a quiet time in which everything has to come right.
+//! Runs one seed: a period with faults, then a quiet period in which the volume must recover.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -11,21 +11,21 @@ use crate::world::World;
 
 /// How long faults go on, in simulated ms.
 const FAULTS_MS: u64 = 2_000;
-/// How long the volume may take to come right afterwards.
+/// How long the volume may take to recover afterwards.
 const QUIET_MS: u64 = 4_000;
 
-/// What became of a seed.
+/// The result of running a seed.
 #[derive(Debug, Clone)]
 pub struct Ran {
-    /// Promises that were broken; the run ends with the first.
+    /// Violated guarantees; the run stops at the first.
     pub breaches: Vec<Breach>,
-    /// What happened, when it was asked for.
+    /// The event trace, if requested.
     pub story: Vec<String>,
-    /// How much of it.
+    /// Event counters.
     pub counts: Counts,
-    /// The same for the same run.
+    /// A hash of the run, to check determinism.
     pub hash: u64,
-    /// How long the volume took to come right, in simulated ms.
+    /// How long the volume took to recover, in simulated ms.
     pub quiet_ms: u64,
 }
 
@@ -71,7 +71,7 @@ impl World {
         0
     }
 
-    /// Faults end: everybody is up, hears everybody and is quick.
+    /// Ends all faults: crashes, partitions and delays.
     fn calm(&mut self) {
         self.stage.tell(|| "quiet".to_owned());
         self.stage.is_quiet = true;

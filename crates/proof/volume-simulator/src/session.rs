@@ -12,13 +12,13 @@ use crate::checks::Breach;
 use crate::message::{Body, Place, Reached};
 use crate::stage::Stage;
 
-/// Records that a writer lets wait for their copies.
+/// The most records that a writer may have in flight.
 const WAITING_MAX: usize = 80;
 /// Records of one message when they are sent again.
 const RESENT_MAX: usize = 12;
 /// Units that a writer makes after the faults have ended.
 const QUIET_UNITS: u32 = 3;
-/// Copies of a group that may refuse before the writer takes itself for replaced.
+/// Copies of a group that may refuse before the writer considers itself fenced.
 const REFUSALS_MAX: usize = 2;
 
 #[derive(Debug)]
@@ -64,7 +64,7 @@ impl Session {
         self.quiet_units >= QUIET_UNITS && self.writer.vdl() == self.writer.last()
     }
 
-    /// Where it stands, for whoever wonders why nothing goes on.
+    /// Describes the writer's state, to debug a stuck run.
     pub(crate) fn told(&self) -> String {
         let writer = &self.writer;
         let reach = |group, copy| format!(" {copy}: {}", writer.reach_of(group, copy));
@@ -119,7 +119,7 @@ impl Session {
 
     fn write_unit(&mut self, stage: &mut Stage, ends: bool) {
         let pages = stage.pages_per_group * self.writer.groups().count() as u64;
-        // Some units go to the last group alone: that is where room was added.
+        // Some units go to the last group alone: that is where space was added.
         let first = if stage.chance.percent(25) {
             pages - stage.pages_per_group
         } else {

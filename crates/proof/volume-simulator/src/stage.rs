@@ -1,4 +1,4 @@
-//! What everybody in a world sees or writes to: time, chance, the catalog, the ledger, the outbox.
+//! State shared by all actors of a world: the clock, randomness, the catalog, the ledger and the outbox.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,14 +11,14 @@ use crate::ledger::{Acknowledged, Ledger};
 use crate::message::{Body, Endpoint, Place};
 use crate::rules::Rules;
 
-/// What a run came to.
+/// Event counters of a run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Recoveries that were begun.
     pub openings: u64,
-    /// Those that sealed a write quorum and decided.
+    /// Recoveries that fenced a write quorum and decided on a history.
     pub decided: u64,
-    /// Those that were finished.
+    /// Recoveries that finished.
     pub recoveries: u64,
     /// Node crashes.
     pub crashes: u64,
@@ -26,11 +26,11 @@ pub struct Counts {
     pub damaged: u64,
     /// Copies that were lost with their disk.
     pub lost: u64,
-    /// Groups that were given a second set.
+    /// Replacements of a copy that were started.
     pub doubled: u64,
     /// Replacements that were kept.
     pub replaced: u64,
-    /// Replacements that were taken back.
+    /// Replacements that were rolled back.
     pub taken_back: u64,
     /// Records made.
     pub records: u64,
@@ -53,7 +53,7 @@ pub struct Counts {
 }
 
 impl Counts {
-    /// Adds another run's.
+    /// Adds another run's counters.
     pub fn add(&mut self, other: &Counts) {
         self.openings += other.openings;
         self.decided += other.decided;
@@ -76,7 +76,7 @@ impl Counts {
     }
 }
 
-/// What a copy lost that it had acknowledged, until it has it again.
+/// Acknowledged state that a copy has lost, tracked until it is repaired.
 #[derive(Debug, Clone)]
 pub(crate) struct Damage {
     pub(crate) records: Vec<(Lsn, VolumeEpoch)>,
@@ -96,7 +96,7 @@ pub(crate) struct Stage {
     pub(crate) places: BTreeMap<Place, Endpoint>,
     pub(crate) damaged: BTreeMap<Place, Damage>,
     pub(crate) lost: BTreeSet<Place>,
-    /// Where views stand that a writer knows of.
+    /// The read points of the views that a writer knows of.
     pub(crate) views: BTreeMap<u64, Lsn>,
     /// Faults have ended.
     pub(crate) is_quiet: bool,

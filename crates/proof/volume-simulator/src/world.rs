@@ -19,7 +19,7 @@ use crate::stage::{Counts, Stage};
 
 const HOSTS: usize = 3;
 const READERS: usize = 2;
-/// Numbers of a view: each of its rounds of questions takes one.
+/// Ids reserved per view: each round of requests uses one.
 const VIEW_NUMBERS: u64 = 1_000;
 /// In one of so many worlds all nodes crash at the same time.
 const POWER_FAILS_EVERY: u64 = 10;
@@ -67,13 +67,13 @@ pub(crate) struct World {
     next_view: u64,
     pull_records_max: usize,
     fault_gap_ms: u64,
-    /// How often a copy that lacks something asks for it when its node looks.
+    /// The probability, per poll, that a lagging copy pulls from a peer.
     pub(crate) pull_percent: u64,
     pub(crate) double_percent: u64,
     pub(crate) swap_percent: u64,
     pub(crate) grow_percent: u64,
     pub(crate) groups_max: u32,
-    /// Whether anything breaks by itself.
+    /// Whether random faults are injected.
     pub(crate) breaks: bool,
     pub(crate) hash: u64,
 }
@@ -141,7 +141,7 @@ impl World {
         world
     }
 
-    /// Some rules show in few worlds only: those are made more often.
+    /// Biases the world towards the rare conditions that expose the broken rule.
     fn shape(&mut self) {
         let rules = self.stage.rules;
         if rules.settles_unfilled {
@@ -213,7 +213,7 @@ impl World {
         }
     }
 
-    /// The next thing happens. False when nothing is left to happen.
+    /// Runs the next event. False if the queue is empty.
     pub(crate) fn step(&mut self) -> bool {
         let Some(Reverse((now, number))) = self.queue.pop() else {
             return false;

@@ -85,7 +85,7 @@ fn the_same_seed_is_the_same_run() {
     }
 }
 
-/// Within these seeds a breach is seen that `expected` takes.
+/// Asserts that one of these seeds finds a violation that matches `expected`.
 fn caught(rules: Rules, seeds: Range<u64>, expected: impl Fn(&Breach) -> bool) {
     let seen = seeds.clone().find(|seed| {
         let ran = run_seed(*seed, rules, false);
@@ -177,7 +177,7 @@ fn a_copy_that_goes_before_its_successor_is_filled_is_caught() {
     });
 }
 
-/// Where the quorums end: four that sealed meet four that wrote in two.
+/// The limit of fault tolerance: recovery and write quorums of four overlap in two copies.
 #[test]
 fn two_copies_that_lost_what_they_had_synced_are_too_many() {
     let rules = Rules {
@@ -187,8 +187,8 @@ fn two_copies_that_lost_what_they_had_synced_are_too_many() {
     caught(rules, 1..500, is_lost);
 }
 
-/// A view showed a group without what another group had been told to be complete a moment later: the answers of a view are
-/// of different moments, those of a recovery are of copies that no older writer can complete anything with.
+/// Copies reply to a view at different times, so one group may lack records that another later reports as complete. A recovery is
+/// safe from this, because it fences older writers first.
 #[test]
 fn a_view_of_answers_of_different_moments_is_caught() {
     let rules = Rules {
@@ -208,7 +208,7 @@ fn a_view_of_answers_of_different_moments_is_caught() {
     }
 }
 
-/// The worlds in which these were found have views that look once.
+/// Runs a regression seed under the rules that it was found with: views query the copies only once.
 fn run_as_found(seed: u64) -> Ran {
     let rules = Rules {
         polls_once: true,
@@ -226,7 +226,7 @@ fn a_copy_counts_that_restarts_before_its_answer_has_left() {
     }
 }
 
-/// A copy that took a history from a peer went on asking for records that the history had made void.
+/// A copy that adopts a peer's history must stop requesting records that the history voids.
 #[test]
 fn a_copy_does_not_look_for_what_became_void() {
     for seed in [883, 946, 1966] {

@@ -13,7 +13,7 @@ pub(crate) struct EngineArgs {
     pub(crate) command: EngineCommand,
 }
 
-/// Which host is meant.
+/// Options that select the host's data folder and configuration.
 #[derive(Debug, Args)]
 pub(crate) struct EngineOptions {
     #[command(flatten)]
@@ -23,7 +23,7 @@ pub(crate) struct EngineOptions {
     pub(crate) config: Option<PathBuf>,
 }
 
-/// What to do with engines.
+/// The subcommands of `quorate engine`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum EngineCommand {
     /// List the engines that nodes on this host can run

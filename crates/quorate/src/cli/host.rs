@@ -15,7 +15,7 @@ pub(crate) struct ConsoleArgs {
     /// Only print the link
     #[arg(long)]
     pub(crate) no_open: bool,
-    /// Give the session the rights of this user's key [default: all rights]
+    /// Give the session the permissions of this user's key [default: all permissions]
     #[arg(long, value_name = "ID")]
     pub(crate) key: Option<String>,
     /// Print a link with https://

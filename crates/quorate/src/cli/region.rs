@@ -26,7 +26,7 @@ pub(crate) struct OfficeOptions {
     pub(crate) region: Option<RegionName>,
 }
 
-/// A process that has tokens.
+/// Selects the node, gateway or region that a token is for.
 #[derive(Debug, Args)]
 pub(crate) struct ProcessOption {
     /// The node that the token is for
@@ -45,7 +45,7 @@ pub(crate) struct ProcessOption {
     pub(crate) neighbour: Option<RegionName>,
 }
 
-/// What to do with a region over several hosts.
+/// The subcommands of `quorate region`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RegionCommand {
     /// Create a region's certificate authority and layout in the data folder
@@ -124,7 +124,7 @@ pub(crate) enum RegionCommand {
         #[arg(long)]
         yes: bool,
     },
-    /// Seal the catalog's backups with archive.key of the data folder, which is created if it is missing
+    /// Encrypt the catalog's backups with archive.key of the data folder, which is created if it is missing
     ArchiveKey {
         #[command(flatten)]
         office: OfficeOptions,

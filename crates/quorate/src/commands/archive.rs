@@ -116,7 +116,7 @@ pub(super) async fn read_archive(place: &Path, args: &BackupsArgs) -> anyhow::Re
     }
 }
 
-/// Gives the archive the keys that the operator's key leads to.
+/// Unlocks the archive's encryption keys with the operator's key.
 fn unlock(
     archive: Archive,
     copies: &[CatalogCopy],

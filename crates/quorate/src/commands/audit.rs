@@ -72,6 +72,6 @@ fn row(event: &Value) -> [String; 7] {
             .to_owned(),
         result.to_owned(),
     ];
-    // Clients choose these texts, and must not steer the terminal.
+    // Clients control these strings, so escape terminal control characters.
     cells.map(|cell| cell.escape_debug().to_string())
 }

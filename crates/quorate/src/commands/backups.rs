@@ -1,4 +1,4 @@
-//! `backups`: a table of restorable moments and trial restores.
+//! `backups`: a table of restorable times and trial restores.
 
 use quorate_base::UnixMillis;
 

@@ -20,7 +20,7 @@ use crate::table::{print_table, say};
 const HOSTS: &str = "/etc/hosts";
 /// The drop-in configuration of systemd-resolved.
 const RESOLVED: &str = "/etc/systemd/resolved.conf.d/quorate.conf";
-/// There while systemd-resolved runs.
+/// This path exists while systemd-resolved runs.
 const RESOLVED_RUNS: &str = "/run/systemd/resolve/stub-resolv.conf";
 
 /// Shows the names, has this host find them, or undoes that.
@@ -87,7 +87,7 @@ fn install(layout: &Layout, way: Option<DnsWay>, server: SocketAddr) -> anyhow::
     let (resolution, done) = match way {
         DnsWay::Resolved => {
             write(Path::new(RESOLVED), &resolved_settings(server))?;
-            // It does not run as root.
+            // systemd-resolved does not run as root.
             for (path, mode) in Path::new(RESOLVED).ancestors().zip([0o644, 0o755]) {
                 std::fs::set_permissions(path, Permissions::from_mode(mode))?;
             }

@@ -96,7 +96,7 @@ fn show<V: Serialize + Display>(
     }
 }
 
-/// Tells the lines of a timeline as they come, unless what is printed is to be JSON.
+/// Returns a callback that prints timeline lines as they arrive, unless the output is JSON.
 fn teller(json: bool) -> impl Fn(u64, &str) + Send + Sync {
     move |ms, line| {
         if !json {

@@ -1,4 +1,4 @@
-//! `env` and `ca`: what clients need.
+//! `env` and `ca`: print the settings and the certificate that clients need.
 
 use std::io::IsTerminal;
 use std::net::SocketAddr;

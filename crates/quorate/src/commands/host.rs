@@ -113,7 +113,8 @@ pub(super) fn print_invitations(layout: &Layout, inviter: &Inviter<'_>) -> anyho
     let command = host_command(layout, " --join");
     say("Paste one line on each other host. The lines are secrets.");
     for node in &inviter.map.nodes[1..] {
-        // The shell's own `echo` keeps it out of all arguments, and the space out of most histories.
+        // The shell's builtin `echo` keeps the invitation out of process arguments. The leading space keeps it out of most shell
+        // histories.
         say(&format!(
             "\n# on {}\n echo {} | {command}",
             node.address.ip(),
@@ -152,7 +153,7 @@ async fn make_keys(layout: &Layout, config: &Config) -> anyhow::Result<()> {
         )
         .await;
     }
-    // Also without an archive: the key opens the certificate authority if this host is lost.
+    // Also without an archive: the key decrypts the certificate authority if this host is lost.
     if let Err(error) = give_key(layout, &region).await {
         tracing::warn!(%error, "the archive has no key: run `quorate region archive-key`");
     }

@@ -77,7 +77,7 @@ async fn account_of(region: &GatewayRegion) -> anyhow::Result<AccountId> {
         .unwrap_or_default())
 }
 
-/// These commands pass no gateway, so they leave their own record.
+/// These commands bypass the gateway, so they write their own audit record.
 async fn record(region: &GatewayRegion, operation: &str, id: &str) -> anyhow::Result<()> {
     let trail = Trail::start([(region.name().clone(), region.remote.catalog())]);
     let mut event = Event::of_command("iam", operation, region.name(), &account_of(region).await?);

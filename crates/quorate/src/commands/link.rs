@@ -1,4 +1,4 @@
-//! `link`: the ways between regions.
+//! `link`: lists and changes the links between regions.
 
 use anyhow::ensure;
 use serde::Serialize;

@@ -13,7 +13,7 @@ use crate::cli::LogsArgs;
 use crate::log_files;
 use crate::table::say;
 
-/// Time between two looks at a log that is followed.
+/// The polling interval when following a log.
 const FOLLOW_EVERY: Duration = Duration::from_millis(300);
 
 /// Prints the ends of logs, and what is added to them.
@@ -47,12 +47,12 @@ pub(crate) async fn logs(args: LogsArgs) -> anyhow::Result<()> {
 
 fn print_from(name: &str, path: &PathBuf, at: u64) -> anyhow::Result<u64> {
     let mut file = File::open(path)?;
-    // A log that became shorter was begun anew.
+    // A log that shrank was rotated or truncated.
     let at = if file.metadata()?.len() < at { 0 } else { at };
     file.seek(SeekFrom::Start(at))?;
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
-    // Half a line waits for its other half.
+    // Print only complete lines.
     let whole = bytes
         .iter()
         .rposition(|b| *b == b'\n')

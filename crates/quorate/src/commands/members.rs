@@ -1,4 +1,4 @@
-//! `members`: the fate of each member of the requests of RDS and ElastiCache.
+//! `members`: shows whether each request parameter of RDS and ElastiCache takes effect, is only stored, or is refused.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use quorate_wire::members::{Fate, Listed, Table};
 use crate::cli::MembersArgs;
 use crate::table::{print_json, print_table, say};
 
-/// Lists the members of one action, or of all.
+/// Lists the request parameters of one action, or of all.
 pub(crate) fn members(args: &MembersArgs) -> anyhow::Result<()> {
     let rds = [
         &INSTANCES,
@@ -68,7 +68,7 @@ fn row(listed: &Listed) -> [String; 4] {
     ]
 }
 
-/// The table of recorded members in `docs/compatibility.md`.
+/// The table of request parameters that are only stored, in `docs/compatibility.md`.
 fn without_effect<'t>(tables: impl Iterator<Item = &'t Table>) -> String {
     let mut lines = vec![String::from(
         "| resource | stored, but without effect |\n| --- | --- |",

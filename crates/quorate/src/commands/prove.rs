@@ -20,7 +20,7 @@ use crate::table::{print_json, say};
 
 /// The width of the table where no terminal says otherwise.
 const WIDTH: usize = 120;
-/// So many columns have words, and the others figures.
+/// The number of leading text columns; the rest are numeric.
 const WORDY: usize = 3;
 
 /// Runs the proof. Its exit status: 0 when every promise held, 1 when one broke, 2 when a row could not be run.
@@ -63,7 +63,7 @@ async fn run(args: &ProveArgs) -> anyhow::Result<u8> {
     let mut status = proof.exit_status();
     for why in [removed, saved].into_iter().filter_map(Result::err) {
         complain(&why);
-        // A broken promise keeps its status.
+        // The exit status of a violated guarantee takes precedence.
         status = if status == 0 { EXIT_NOT_RUN } else { status };
     }
     Ok(status)

@@ -23,7 +23,7 @@ use crate::up::Children;
 
 const POLL_EVERY: Duration = Duration::from_millis(250);
 const TELL_EVERY: Duration = Duration::from_secs(10);
-/// A resource that has no node after this long gets none.
+/// The timeout for placing a restored resource on a node.
 const PLACING_MAX: Duration = Duration::from_secs(20);
 /// Names in one line of progress.
 const NAMED_MAX: usize = 5;
@@ -172,7 +172,7 @@ async fn follow_all(layout: &Layout, restorations: &[Restoration]) -> anyhow::Re
     Ok(())
 }
 
-/// Shows the progress until no resource is on its way any more.
+/// Shows progress until no resource is still being restored.
 async fn follow(region: &GatewayRegion, resources: &[Outlook]) -> anyhow::Result<Vec<Comeback>> {
     let catalog = region.remote.catalog();
     let began = Instant::now();

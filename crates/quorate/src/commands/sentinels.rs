@@ -33,7 +33,7 @@ struct SentinelRow {
     zone: Option<ZoneName>,
     /// For caches without transit encryption.
     address: Option<SocketAddr>,
-    /// For caches with it, by TLS.
+    /// The Sentinel's address for caches with transit encryption.
     tls_address: Option<SocketAddr>,
 }
 

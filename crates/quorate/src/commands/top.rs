@@ -52,7 +52,7 @@ async fn region_of(args: &TopArgs) -> anyhow::Result<InsightsRegion> {
     Err(refusal.context("there is no region")?.into())
 }
 
-/// Clients choose these texts, and must not steer the terminal.
+/// Sanitizes and truncates client-controlled text for the terminal.
 fn plain(text: &str, chars_max: usize) -> String {
     text.chars()
         .take(chars_max)

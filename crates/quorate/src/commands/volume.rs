@@ -1,4 +1,4 @@
-//! `volume`: what the storage of Aurora's clusters does.
+//! `volume`: shows the state of Aurora's storage volumes.
 
 use std::time::Duration;
 
@@ -18,9 +18,9 @@ use crate::table::{print_json, print_table, say};
 
 /// Shortest time between the two reports that a rate is made of.
 const RATE_OVER_MS: u64 = 1_000;
-/// How long the second one is waited for. A writer's node tells anew several times a second, unless it is lost.
+/// The timeout for the second report. A writer's node reports several times a second, unless it is down.
 const RATE_WITHIN: Duration = Duration::from_secs(5);
-/// Time between two questions.
+/// The polling interval.
 const ASK_EVERY: Duration = Duration::from_millis(200);
 
 #[derive(Serialize)]
@@ -95,7 +95,7 @@ async fn find(region: &GatewayRegion, cluster: &str) -> anyhow::Result<Option<Cl
     Ok(volumes.into_iter().find(|v| v.cluster == cluster))
 }
 
-/// Asks until a second report is there, and says how fast the log grew. Without one, or without a writer: what is known.
+/// Polls for a second report, and adds the log's growth rate. Without that report or a writer, the status has no rate.
 async fn with_rate(region: &GatewayRegion, first: ClusterVolume) -> anyhow::Result<ClusterVolume> {
     let Some(before) = first.log else {
         return Ok(first);
@@ -189,7 +189,7 @@ fn show_log(volume: &ClusterVolume, log: &LogStatus) {
     ));
 }
 
-/// How often each byte was sent: once a copy, more with repetitions.
+/// Network write amplification: each byte is sent once per copy, plus retransmissions.
 fn sent_for_each(log: &LogStatus) -> String {
     let hundredths = u128::from(log.sent_bytes) * 100;
     match hundredths.checked_div(u128::from(log.payload_bytes)) {

@@ -12,7 +12,7 @@ use crate::cli::WaitArgs;
 use crate::table::say;
 
 const POLL_EVERY: Duration = Duration::from_millis(250);
-/// Longer than a lease: a node that has just stopped counts as alive until its lease ends.
+/// How long the region must stay healthy. Longer than a lease: a node that has just stopped counts as alive until its lease ends.
 const WHOLE_FOR: Duration = Duration::from_secs(3);
 
 /// Returns when every region of the data folder can lose a zone again.

@@ -17,7 +17,7 @@ use quorate_installation::layout::Layout;
 const KEY: &str = "drill";
 const LINES_MAX: usize = 2_000;
 
-/// A drill so far.
+/// The progress of a drill.
 #[derive(Serialize)]
 struct Run {
     kind: String,
@@ -30,7 +30,7 @@ struct Run {
 pub(super) struct Drills {
     layout: Layout,
     config: Option<PathBuf>,
-    /// Two drills would kill two zones.
+    /// Allows one drill at a time: two would kill two zones.
     turn: Arc<Mutex<()>>,
 }
 

@@ -18,13 +18,13 @@ use quorate_views::status::region_status;
 /// The keys of all parts that are kept fresh here begin with this.
 const LIVE: &str = "live/";
 const POLL_EVERY: Duration = Duration::from_millis(100);
-/// A catalog that changes all the time is shown at this pace.
+/// The minimum interval between refreshes when the catalog changes constantly.
 const REST: Duration = Duration::from_millis(20);
 /// A region that is silent for longer than an election is shown as that.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 const EVENTS_MAX: usize = 200;
 
-/// Takes the parts off the board when nobody refreshes them any more.
+/// A guard that removes the parts from the board when refreshing stops.
 struct Fresh<'a>(&'a Board);
 
 impl Drop for Fresh<'_> {
@@ -83,7 +83,7 @@ async fn status(region: GatewayRegion, board: Board) {
         let asked = region_status(region.name(), &region.remote, None);
         let told = match tokio::time::timeout(SILENCE_MAX, asked).await {
             Ok(Ok(mut status)) => {
-                // It differs at each look, and would have the whole part sent again.
+                // This field changes on every poll, which would resend the whole part.
                 status
                     .nodes
                     .iter_mut()
@@ -159,7 +159,7 @@ fn events(view: &View) -> Result<Value, CatalogError> {
     Ok(json!(Vec::from_iter(all.iter().rev().take(EVENTS_MAX))))
 }
 
-/// Without their tokens, which are secrets.
+/// The links between regions, without their secret tokens.
 fn links(view: &View) -> Result<Value, CatalogError> {
     let links = view.list::<Link>()?.into_iter();
     let linked = links.filter(|link| link.record.token.is_some());

@@ -1,4 +1,4 @@
-//! Cuts the links between regions for experiments. A link is as it was before once its last hold has ended.
+//! Cuts the links between regions for experiments. A link returns to its previous state once its last hold has ended.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,8 @@ use quorate_fis::Trouble;
 
 use crate::fis::world::Reach;
 
-/// Who keeps a link cut. It changes in one transaction with the link. Id in the catalog: the link's.
+/// The experiments' holds that keep a link cut. The record changes in one transaction with the link. Id in the catalog: the
+/// link's.
 #[derive(Clone, Serialize, Deserialize)]
 struct Cut {
     holds: BTreeSet<String>,
@@ -23,7 +24,7 @@ impl Record for Cut {
     const VERSION: u32 = 1;
 }
 
-/// Cuts a region off from others, and says what that hits.
+/// Partitions a region from others, and reports what is affected.
 pub(super) async fn isolate(
     own: &Reach,
     others: &[RegionName],
@@ -47,7 +48,7 @@ pub(super) async fn isolate(
     Ok(said)
 }
 
-/// Ends a hold on every link, also where one region does not answer.
+/// Releases a hold on every link, even if one region does not respond.
 pub(super) async fn rejoin(
     own: &Reach,
     others: &[RegionName],

@@ -1,4 +1,4 @@
-//! What AWS FIS needs of a region beyond the APIs: lasting faults, and looks from inside (`docs/design/fis.md`).
+//! Support for AWS FIS beyond the APIs: lasting faults, and observations of a region's internal state (`docs/design/fis.md`).
 
 mod cuts;
 mod outage;

@@ -11,11 +11,11 @@ use quorate_fis::{Hold, Trouble};
 
 use crate::fis::world::Reach;
 
-/// Longest wait for the nodes to confirm, and the time between two questions.
+/// The timeout and polling interval for the nodes' confirmation.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(15);
 const ASK_EVERY: Duration = Duration::from_millis(30);
 
-/// Id in the catalog: the hold's.
+/// A simulated power outage of one replication group in one zone. Id in the catalog: the hold's.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Outage {
     pub(super) group: String,
@@ -74,7 +74,7 @@ pub(super) async fn end(reach: &Reach, id: &str) -> Result<(), Trouble> {
     })
 }
 
-/// A live node that is still late when the time is up.
+/// Waits for the live nodes to confirm. Returns one that has not by the timeout.
 async fn late_node(
     reach: &Reach,
     is_late: impl Fn(&Session) -> bool,

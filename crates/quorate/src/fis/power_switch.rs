@@ -17,9 +17,9 @@ use quorate_installation::processes::{family, signal_family};
 use crate::agents::AgentParts;
 use crate::fis::outage::{Outage, report_key};
 
-/// Time between two looks for engines that were started during an outage.
+/// The polling interval for engines that were started during an outage.
 const FREEZE_EVERY: Duration = Duration::from_millis(500);
-/// An outage that no gateway ends is over so long after its duration.
+/// If no gateway ends an outage, it ends this long after its planned duration.
 const OVERDUE_AFTER: Duration = Duration::from_secs(30);
 
 /// The outages of one node.
@@ -33,7 +33,7 @@ struct PowerSwitch {
     held: BTreeMap<String, String>,
 }
 
-/// Carries out the outages of this zone until `stop`. A frozen engine could not stop in order, so all end then.
+/// Carries out the outages of this zone until `stop`. A frozen engine could not shut down cleanly, so all outages end then.
 pub(crate) fn follow_outages(
     parts: &AgentParts<'_>,
     stop: CancellationToken,
@@ -119,7 +119,7 @@ impl PowerSwitch {
     }
 }
 
-/// The processes below this node's guards whose working folder begins so. The guards run on: they enforce the lease.
+/// The processes below this node's guards whose working folder starts with `members`. The guards run on: they enforce the lease.
 fn engines_in(members: &Path) -> Vec<i32> {
     let begins = members.as_os_str().as_encoded_bytes();
     let is_guard = |pid: &i32| {

@@ -8,7 +8,7 @@ use quorate_views::status::{RegionStatus, ResourceStatus, region_status};
 use crate::fis::outage::Outage;
 use crate::fis::world::Reach;
 
-/// A member in one of these states has not got over a fault.
+/// A member in one of these states has not recovered from a fault.
 const UNSETTLED: [&str; 3] = ["rebooting", "failing-over", "starting"];
 /// The age of the oldest waiting write, below which a region has caught up.
 const CAUGHT_UP_MS: u64 = 1_000;
@@ -29,7 +29,7 @@ pub(super) async fn of_engines(
     let Some(mut resource) = found else {
         return Ok(None);
     };
-    // An agent reports a frozen engine only once its question has timed out.
+    // An agent reports a frozen engine only once its health check has timed out.
     for outage in catalog.view().list::<Outage>()? {
         if resource.kind == "cache" && outage.record.group == id {
             let zone = Some(outage.record.zone);
@@ -55,7 +55,7 @@ pub(super) async fn of_engines(
     }))
 }
 
-/// A global table. Each way from a served region to another one counts as a copy.
+/// A global table. Each replication direction from a served region to another one counts as a copy.
 pub(super) async fn of_table(
     own: &Reach,
     served: &[Reach],
@@ -72,7 +72,7 @@ pub(super) async fn of_table(
     }
     tables.push(first);
     let backlogs: Vec<_> = tables.iter().flat_map(|t| t.replication.values()).collect();
-    // Under load some writes always wait. A way has caught up when none of them is old.
+    // Under load some writes are always queued. A direction has caught up when none of them is old.
     let has_caught_up = backlogs.iter().filter(|backlog| {
         let flows = backlog.trouble.is_none() && backlog.oldest_ms < CAUGHT_UP_MS;
         !backlog.is_copying && (backlog.pending == 0 || flows)

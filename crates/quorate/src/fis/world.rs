@@ -11,7 +11,7 @@ use quorate_wire::service::Service;
 
 use crate::fis::{cuts, outage, sights};
 
-/// The way to one region.
+/// The clients for reaching one region.
 #[derive(Clone)]
 pub(super) struct Reach {
     pub(super) name: RegionName,

@@ -24,26 +24,26 @@ use quorate_volume_fs::fuse::take_away_below;
 
 use crate::shutdown::STOP_ENGINES;
 
-/// Time between two looks for nodes that ended.
+/// The polling interval for nodes that have exited.
 const WATCH_EVERY: Duration = Duration::from_secs(1);
-/// First and longest pause before a node that ended by itself is started again.
+/// The minimum and maximum backoff before restarting a node that exited unexpectedly.
 const RESTART_PAUSE_MIN: Duration = Duration::from_secs(1);
 const RESTART_PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// How long the last threads of a killed process may take to end.
 const END_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long the engines of all nodes may take to stop in order, and how often they are looked for.
+/// The timeout and polling interval for the clean shutdown of all nodes' engines.
 const ENGINES_TIMEOUT: Duration = Duration::from_secs(45);
 const ENGINES_POLL_EVERY: Duration = Duration::from_millis(20);
-/// How long a node may take to stop in order.
+/// The timeout for a node's clean shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// When a node that ended by itself is started again.
+/// The restart backoff of a node that exited unexpectedly.
 #[derive(Debug, Clone, Copy, Default)]
 struct Restart {
     /// When it was last started again.
     started: Option<Instant>,
-    /// The pause before that.
+    /// The backoff before the last restart.
     pause: Duration,
     /// When it is due next, once it has ended.
     due: Option<Instant>,
@@ -151,7 +151,7 @@ impl Children {
         if let Some(config) = &self.config {
             command.arg("--config").arg(config);
         }
-        // It takes a session of its own: Ctrl-C reaches `up`, which then stops its nodes in order.
+        // The node gets its own session: Ctrl-C reaches only `up`, which then stops its nodes cleanly.
         command
             .stdin(Stdio::piped())
             .stdout(out.try_clone()?)
@@ -162,8 +162,7 @@ impl Children {
             .with_context(|| format!("cannot start the node {node}"))
     }
 
-    /// Starts nodes again that ended by themselves, until the future is dropped. One that was killed stays down:
-    /// that is what a zone's death looks like.
+    /// Restarts nodes that exit unexpectedly, until the future is dropped. A killed node stays down, to simulate a zone failure.
     pub(crate) async fn watch(self) {
         let mut restarts: BTreeMap<NodeId, Restart> = BTreeMap::new();
         loop {
@@ -241,7 +240,7 @@ impl Children {
 
     async fn kill_with(&self, which: &Nodes, kill: fn(i32) -> bool) -> anyhow::Result<()> {
         let mut nodes = self.nodes.lock().await;
-        // No node waits for the end of another one's engines: the region would take it for a survivor.
+        // Kill the nodes concurrently, or the region would treat the later ones as survivors.
         let mut killing = Vec::new();
         for (node, child) in chosen(&mut nodes, which)? {
             if let Some(pid) = pid(child) {
@@ -306,7 +305,7 @@ impl Children {
         let mut nodes = self.nodes.lock().await;
         for (node, child) in nodes.iter_mut() {
             if let Some(pid) = pid(child) {
-                // A paused node could not hear.
+                // A paused node could not receive the stop message.
                 signal_family(pid, Signal::SIGCONT);
             }
             let pipe = child.as_mut().and_then(|child| child.stdin.as_mut());
@@ -372,7 +371,7 @@ fn chosen<'a>(
     Ok(nodes.iter_mut().filter(move |(node, _)| which.has(node)))
 }
 
-/// Whether a node has engines, or files that they lie on.
+/// Whether a node still runs engines or their mounts.
 fn runs_engines(child: &mut Option<Child>) -> bool {
     pid(child).is_some_and(|pid| !engines_below(pid).is_empty() || !mounts_below(pid).is_empty())
 }

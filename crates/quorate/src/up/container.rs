@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::Context;
 
-/// True if every interface with an IPv4 address is one end of a virtual cable. A host has a network card or a bridge.
+/// True if every interface with an IPv4 address is virtual, such as a veth. A host has a network card or a bridge.
 pub(super) fn has_own_network() -> anyhow::Result<bool> {
     let all = nix::ifaddrs::getifaddrs()
         .context("cannot list the network's interfaces: set --publish to yes or no")?;

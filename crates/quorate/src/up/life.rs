@@ -1,4 +1,4 @@
-//! One life of the regions: from the start of their nodes to a stop or a reset.
+//! One incarnation of the regions: from the start of their nodes to a stop or a reset.
 
 use std::io::IsTerminal;
 use std::path::PathBuf;
@@ -51,7 +51,7 @@ pub(super) struct Site {
     pub(super) greeted: Once,
 }
 
-/// Why a life has ended.
+/// Why an incarnation of the regions has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum End {
     Stop,
@@ -145,7 +145,7 @@ impl Site {
         running.is_starting = true;
         layout.save_running(&running)?;
         if self.config.is_for_tests {
-            // Suites begin as soon as the port is open.
+            // Test suites begin as soon as the port is open.
             self.set_up(regions).await?;
             switch.connect(backends);
         } else {
@@ -219,8 +219,8 @@ pub(crate) async fn give_key(layout: &Layout, region: &GatewayRegion) -> anyhow:
     close_key(layout)
 }
 
-/// Waits until every node has told which engines its host has, so that the first instance can be placed; bounded,
-/// since a zone that was killed before may stay away.
+/// Waits until every node has reported which engines its host has, so that the first instance can be placed; bounded, since a
+/// zone that was killed before may stay away.
 async fn hosts_known(region: &GatewayRegion) {
     let view = region.remote.catalog().view().clone();
     let nodes = region.identity.map.nodes.len();

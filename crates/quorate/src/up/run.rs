@@ -23,7 +23,7 @@ use crate::up::container::has_own_network;
 use crate::up::life::{End, Site};
 use crate::up::moto::Moto;
 
-/// How long the threads of a life may take to end.
+/// How long the threads of an incarnation of the regions may take to end.
 const END_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs regions and a gateway until they are to stop.
@@ -170,7 +170,7 @@ async fn run_in(
     Ok(serving.await?)
 }
 
-/// Each life has a runtime of its own, so that none of its tasks can reach the nodes of the next one.
+/// Each incarnation of the regions has a runtime of its own, so that none of its tasks can reach the nodes of the next one.
 async fn live_with_resets(site: &Arc<Site>, stop: &CancellationToken) -> anyhow::Result<()> {
     loop {
         let living = site.clone();

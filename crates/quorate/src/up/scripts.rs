@@ -70,7 +70,7 @@ pub(super) async fn run_scripts(
     Ok(())
 }
 
-/// Ends with all its children if the region stops meanwhile.
+/// A running script. It is killed with all its children if the region stops.
 struct Script(Child);
 
 impl Drop for Script {
@@ -85,7 +85,7 @@ impl Drop for Script {
     }
 }
 
-/// Modes say little: checkouts and mounts lose the bit for execution, or give it to every file.
+/// The command that runs a script. File modes are unreliable: checkouts and mounts drop the execute bit, or set it on every file.
 fn command_for(file: &Path) -> std::io::Result<Option<Command>> {
     use std::io::Read;
     let mut head = Vec::new();

@@ -49,7 +49,7 @@ fn check_settled(reader: &FileSystem, volume: &FileSystem) -> anyhow::Result<()>
 type BlockingStep = fn(&Storage, &Follower) -> anyhow::Result<()>;
 
 impl Storage {
-    /// Takes a step and tells its result. An error that is returned ends the mount.
+    /// Executes a step and reports its result. A returned error ends the mount.
     pub(super) async fn take_step(
         self: Arc<Self>,
         number: u64,

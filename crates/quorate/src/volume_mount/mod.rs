@@ -1,7 +1,6 @@
 //! `quorate volume-mount`: opens a volume and serves its files until standard input ends. Agents start it; people need not.
 //!
-//! It is a process of its own because an engine that waits for its files in the kernel can only be killed when whoever
-//! serves them ends, too.
+//! It is a separate process because an engine blocked in FUSE I/O can be killed only when the FUSE server exits too.
 
 mod following;
 mod process;

@@ -1,4 +1,4 @@
-//! The life of the process: its orders, its news, and its end.
+//! The mount process's lifecycle: commands, status reports and exit.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -18,9 +18,9 @@ use quorate_volume::{OpenError, PagesError};
 
 use super::storage::Storage;
 
-/// Time between two words on how the volume stands.
+/// The interval between volume status reports.
 const TELL_EVERY: Duration = Duration::from_millis(500);
-/// Time between two looks at the node.
+/// The interval between checks that the node is alive.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 /// How long the end of a killed node may take to reach standard input.
 const END_WITHIN: Duration = Duration::from_secs(1);
@@ -56,7 +56,7 @@ pub(crate) fn main() -> ExitCode {
     std::process::exit(i32::from(ended.is_err()));
 }
 
-/// Ends this process once its node was killed. Standard input tells that too late when a thread of the node waits for one of
+/// Ends this process once its node was killed. Standard input signals that too late when a thread of the node waits for one of
 /// these files: the kernel ends the node after that thread, and the thread waits for this process.
 fn end_with_node() {
     let node = nix::unistd::getppid().as_raw();
@@ -69,7 +69,7 @@ fn end_with_node() {
 
 pub(super) fn tell(news: &MountNews) {
     let line = serde_json::to_string(news).expect("news are plain data");
-    // Nobody listens any more only when the node is gone: standard input ends then, too.
+    // The write fails only if the node is gone, and then standard input closes too.
     let _ = writeln!(std::io::stdout().lock(), "{line}");
 }
 
@@ -102,7 +102,8 @@ async fn run() -> anyhow::Result<()> {
     ended.and(storage.detach())
 }
 
-/// Takes orders until there are no more. Steps run beside each other, so that a failover waits for no move.
+/// Executes commands until standard input closes. Steps run concurrently, so that a failover never waits for a move to a newer
+/// view.
 async fn obey(orders: &mut Lines<BufReader<Stdin>>, storage: &Arc<Storage>) -> anyhow::Result<()> {
     let mut steps = JoinSet::new();
     loop {

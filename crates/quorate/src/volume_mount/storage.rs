@@ -210,7 +210,7 @@ impl Storage {
     }
 }
 
-/// The root belongs to whoever the engine runs as, and to nobody else. Once it is mounted only root could say so.
+/// Gives the root directory to the engine's account alone. After mounting, only root could change the owner.
 fn own(files: &FileSystem, (uid, gid): (u32, u32)) -> Result<(), FsError> {
     let set = SetAttributes {
         mode: Some(0o700),

@@ -1,7 +1,7 @@
 //! Aurora: DB clusters whose members share one distributed volume.
 //!
-//! Owns who writes, where members and segments are, and what their nodes do. Must not know how a volume keeps its pages, nor
-//! what clients say: records and operations of clusters are `quorate-rds`'s.
+//! Owns who writes, where members and segments are, and what their nodes do. Must not know how a volume keeps its pages, nor the
+//! API: records and operations of clusters are `quorate-rds`'s.
 
 pub mod agent;
 mod controller;

@@ -1,4 +1,4 @@
-//! What an agent and the process that mounts a volume say to each other: a line of JSON for each message.
+//! The protocol between an agent and a mount process: one line of JSON per message.
 //!
 //! The process is this program again (`quorate volume-mount`). It ends, and its mount with it, when its standard input is
 //! closed: nothing of an engine outlives its node.
@@ -25,17 +25,17 @@ pub struct MountSpec {
     pub layout: Layout,
     /// Where it is mounted: an empty folder.
     pub mountpoint: PathBuf,
-    /// Whom the root of the file system belongs to: user and group.
+    /// The uid and gid that own the file system's root.
     pub owner: (u32, u32),
     /// The user id that the mount shows in place of the owner's.
     pub engine_uid: u32,
     /// Bytes of pages that are kept in memory.
     pub cache_bytes: usize,
-    /// As what it is mounted.
+    /// Whether to mount as the writer or as a reader.
     pub mode: MountMode,
 }
 
-/// As what a volume is mounted.
+/// Whether a volume is mounted by its writer or by a reader.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MountMode {
@@ -43,16 +43,16 @@ pub enum MountMode {
     Writer {
         /// The epoch that the catalog handed out for this mount.
         epoch: VolumeEpoch,
-        /// Whether what it holds is thrown away first: nothing in it was ever acknowledged.
+        /// Whether to discard the volume's content first: none of it was ever acknowledged.
         format: bool,
     },
-    /// As it is at the moment, with what is written kept beside it.
+    /// As a view of its current state, with local writes kept in an overlay.
     Reader {
         /// Names the view among all of the volume's.
         view: u64,
-        /// The file that takes what the reader writes itself.
+        /// The overlay file, which holds the reader's local writes.
         overlay: PathBuf,
-        /// Whether there is no writer whose log has what follows, and the view has to have all that was acknowledged.
+        /// Whether there is no writer to catch up from, so that the view must include all acknowledged writes.
         alone: bool,
         /// Whether it takes [`MountStep`]s: its engine keeps its files equal to the writer's, block by block.
         follows: bool,
@@ -91,16 +91,16 @@ pub enum MountStep {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MountNews {
-    /// Where the opening of the volume stands.
+    /// The progress of opening the volume.
     Opening(String),
-    /// The files are there.
+    /// The volume is mounted.
     Mounted {
-        /// What the volume held when it was mounted.
+        /// The volume's LSN when it was mounted.
         at: Lsn,
     },
-    /// How the volume stands; from a writer, now and then.
+    /// The volume's status, sent periodically by a writer.
     Status(VolumeStatus),
-    /// How large a reader's own pages have become, in bytes; now and then.
+    /// The size of a reader's overlay in bytes, sent periodically.
     Overlay(u64),
     /// The result of the step with this number.
     Done(u64, Result<(), String>),

@@ -209,10 +209,10 @@ impl Recoverable for Clusters {
     }
 }
 
-/// Puts empty segments in place of just so many lost ones that a write quorum needs every survivor.
+/// Replaces just enough lost segments with empty ones that a write quorum needs every survivor.
 ///
-/// Four empty segments could seal the volume among themselves, and would find no log. The other lost ones are repaired as usual,
-/// once a writer has filled these.
+/// Four empty segments could form a recovery quorum by themselves, and would find no log. The other lost ones are repaired as
+/// usual, once a writer has filled these.
 fn keep_zone(group: &mut Group, zone: &ZoneName) {
     group.sets.truncate(1);
     let places = group.sets.iter_mut().flatten();
@@ -279,7 +279,7 @@ fn unplaced(old: &Cluster, now: UnixMillis) -> Cluster {
     cluster
 }
 
-/// The restore that loses least, and its moment.
+/// The restore that loses the least data, and its point in time.
 fn latest(
     cluster: &Stored<Cluster>,
     snapshots: &[Stored<ClusterSnapshot>],

@@ -6,9 +6,9 @@ use quorate_wire::frame::Refusal;
 use crate::dimension::Kind;
 use crate::model::{Activity, Adjustment, Rule, Status, Steps, Suspension, Target, Tracking};
 
-/// Minutes in a row below the target before capacity is taken away.
+/// Minutes in a row below the target before scaling in.
 pub(crate) const LOW_MINUTES: u64 = 15;
-/// The pause after a failure, in AWS's seconds.
+/// The backoff after a failure, in AWS's seconds.
 const AFTER_FAILURE_S: u32 = 300;
 /// After so long, another gateway takes on an activity that no service has accepted.
 const TAKE_OVER_MS: u64 = 10_000;
@@ -126,7 +126,7 @@ pub(crate) fn decide_change(
         } else {
             cooldown_s.unwrap_or(target.of.kind.default_cooldown_s())
         };
-        // Growth never waits because capacity was taken away.
+        // A scale-out never waits for the cooldown of a scale-in.
         is_within(last, pause_s) && (!grows || last.to > last.from)
     });
     let is_suspended = target.suspended.contains(if grows {
@@ -156,7 +156,8 @@ pub(crate) fn decide_status(
     }
 }
 
-/// Gives a target the bounds of its schedules that are due, in the order of their times. Missed times are made up, a hundred at a go.
+/// Gives a target the bounds of its schedules that are due, in the order of their times. Missed times are caught up, a hundred
+/// per call.
 pub(crate) fn apply_schedules(target: &mut Target, now_s: u64) -> Result<(), Refusal> {
     for _ in 0..100 {
         let planned = target
@@ -173,7 +174,7 @@ pub(crate) fn apply_schedules(target: &mut Target, now_s: u64) -> Result<(), Ref
         if !target.suspended.contains(&Suspension::Scheduled) {
             let min = schedule.bounds.min_capacity;
             let max = schedule.bounds.max_capacity;
-            // A bound that crosses the other one takes it along.
+            // If a new bound crosses the other one, the other moves with it.
             target.max = max.unwrap_or(target.max.max(min.unwrap_or(0)));
             target.min = min.unwrap_or(target.min.min(target.max));
             target.has_new_bounds = true;

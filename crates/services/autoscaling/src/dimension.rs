@@ -100,7 +100,7 @@ impl Scalable {
         self.dimension.split(':').next().unwrap_or_default()
     }
 
-    /// Of the table, cluster or group.
+    /// The name of the table, cluster or group.
     pub(crate) fn name(&self) -> &str {
         self.resource.split(['/', ':']).nth(1).unwrap_or_default()
     }
@@ -132,7 +132,7 @@ impl Kind {
         }
     }
 
-    /// As an activity describes it.
+    /// The dimension's name in activity descriptions.
     pub(crate) fn words(self) -> &'static str {
         match self {
             Kind::Reads => "read capacity units",

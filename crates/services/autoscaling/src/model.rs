@@ -29,7 +29,7 @@ pub(crate) struct Target {
     pub(crate) max: u32,
     /// Whether the capacity is still to be moved into new bounds.
     pub(crate) has_new_bounds: bool,
-    /// The members of `SuspendedState` that are true.
+    /// The fields of `SuspendedState` that are true.
     pub(crate) suspended: BTreeSet<Suspension>,
     pub(crate) tags: BTreeMap<String, String>,
     pub(crate) policies: BTreeMap<String, Policy>,

@@ -33,7 +33,7 @@ enum Parts {
     },
 }
 
-/// `Refusal::Invalid` means that the resource does not exist, or cannot scale as it is.
+/// Describes a scalable resource. `Refusal::Invalid` means that the resource does not exist, or cannot scale as it is.
 pub(crate) async fn describe(client: &Client<'_>, of: &Scalable) -> Result<Resource, Refusal> {
     let described = match of.kind {
         Kind::Reads | Kind::Writes => table(client, of).await,

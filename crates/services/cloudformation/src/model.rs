@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 pub(crate) const STACK_TYPE: &str = "AWS::CloudFormation::Stack";
 
-/// Of a stack or a resource. `CreateSkipped` is not AWS's.
+/// The status of a stack or a resource. `CreateSkipped` is not AWS's.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub(crate) enum Status {
@@ -85,7 +85,7 @@ pub(crate) struct Operation {
     pub(crate) change_set: Option<String>,
     pub(crate) on_failure: OnFailure,
     pub(crate) deadline: Option<UnixMillis>,
-    /// Logical ids that a deletion retains, or that a rollback passes over.
+    /// Logical ids that a deletion retains, or that a rollback skips.
     pub(crate) passed_over: BTreeSet<String>,
     /// Whether a deletion leaves behind what it cannot delete.
     pub(crate) is_forced: bool,
@@ -107,7 +107,7 @@ pub(crate) struct Stack {
     pub(crate) operation: Operation,
     /// The id of the definition that it has or is getting.
     pub(crate) definition: String,
-    /// The one that a rollback returns to.
+    /// The definition that a rollback returns to.
     pub(crate) stable_definition: Option<String>,
     pub(crate) outputs: Vec<Output>,
     pub(crate) imports: BTreeSet<String>,
@@ -182,10 +182,10 @@ pub(crate) struct StackName {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Definition {
     pub(crate) body: String,
-    /// After transforms.
+    /// The template after transforms.
     pub(crate) document: Value,
     pub(crate) parameters: BTreeMap<String, String>,
-    /// The values of the parameters that name one of SSM.
+    /// The resolved values of the parameters that refer to SSM.
     pub(crate) resolved: BTreeMap<String, String>,
     pub(crate) tags: BTreeMap<String, String>,
     pub(crate) capabilities: Vec<String>,
@@ -207,7 +207,7 @@ pub(crate) struct Resource {
     pub(crate) is_stable: bool,
     /// The ids of the records that it must be deleted before.
     pub(crate) depends_on: BTreeSet<String>,
-    /// Null until the stack has created it.
+    /// The properties last applied. Null until the stack has created the resource.
     pub(crate) applied: Value,
     pub(crate) wanted: Value,
     /// A step whose outcome is not known.
@@ -252,7 +252,7 @@ pub(crate) struct Event {
     pub(crate) token: Option<String>,
 }
 
-/// It has the id of its definition. Any operation of its stack removes it, but for its own execution.
+/// A change set, with the id of its definition. Any operation on its stack removes it, except its own execution.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct ChangeSet {
     pub(crate) name: String,

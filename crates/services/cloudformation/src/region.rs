@@ -31,7 +31,7 @@ impl StackRegion {
         self.catalog.view()
     }
 
-    /// By name or ARN. Only its ARN finds a deleted stack.
+    /// Finds a stack by name or ARN. Only its ARN finds a deleted stack.
     pub(crate) fn find(&self, name: &str) -> Result<Option<Stored<Stack>>, CatalogError> {
         if let Some((_, id)) = name.rsplit_once('/') {
             return Ok(self
@@ -69,7 +69,7 @@ impl StackRegion {
         Ok((stack, Txn::new().insert(name, &StackName { stack: id })))
     }
 
-    /// An empty one for a stack that is under review or deleted.
+    /// A stack's definition by id. It is empty for a stack that is under review or deleted.
     pub(crate) fn definition(&self, id: &str) -> Result<Arc<Stored<Definition>>, CatalogError> {
         let empty = || {
             Arc::new(Stored {
@@ -81,7 +81,7 @@ impl StackRegion {
         Ok(self.view().table()?.shared(id).unwrap_or_else(empty))
     }
 
-    /// By logical id. Of a replaced resource and its successor, a rollback takes the former.
+    /// A stack's resources by logical id. Of a replaced resource and its successor, a rollback takes the former.
     pub(crate) fn resources(
         &self,
         stack: &Stack,

@@ -15,11 +15,11 @@ use crate::model::Definition;
 use crate::region::StackRegion;
 
 const NOT_INSTALLED: i32 = 3;
-/// Within the front door's time for an answer.
+/// Shorter than the front door's request timeout.
 const TIMEOUT: Duration = Duration::from_secs(50);
 static RUNNING: Semaphore = Semaphore::const_new(2);
 
-/// None where the translator is not installed.
+/// Runs the SAM transform. None if the translator is not installed.
 pub(crate) async fn translate(
     region: &StackRegion,
     definition: &Definition,

@@ -15,7 +15,7 @@ use crate::parameters;
 
 const RESOURCES_MAX: usize = 10;
 
-/// Each class of records has its own room, so that a flood of one pushes out none of another.
+/// Each class of records has its own space quota, so that a flood of one cannot evict another.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
 )]
@@ -31,7 +31,7 @@ pub enum Class {
 }
 
 impl Class {
-    /// Every process of a region holds a copy of the catalog.
+    /// The class's space quota. It is small because every process holds a copy of the catalog.
     pub(crate) fn bytes_max(self) -> usize {
         match self {
             Class::Change => 4 << 20,
@@ -41,7 +41,7 @@ impl Class {
     }
 }
 
-/// A record that is being put together. Every text from a client is cut to a bound.
+/// An audit record under construction. Every string from a client is truncated.
 #[derive(Debug, Clone)]
 pub struct Event {
     /// Its class.
@@ -112,7 +112,7 @@ impl Event {
         .by("", Some(&Permissions::root(account.as_str())))
     }
 
-    /// Names the caller. It has no rights if its signature was not valid.
+    /// Sets the caller, who has no permissions if the signature was invalid.
     #[must_use]
     pub fn by(mut self, access_key: &str, permissions: Option<&Permissions>) -> Event {
         if let Some(permissions) = permissions {
@@ -166,7 +166,7 @@ impl Event {
         self
     }
 
-    /// Adds a member of `additionalEventData`.
+    /// Adds a field to `additionalEventData`.
     pub fn remark(&mut self, name: &str, text: &str) {
         self.body["additionalEventData"][name] = json!(format!("{text:.1024}"));
     }

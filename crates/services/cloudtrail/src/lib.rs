@@ -1,6 +1,6 @@
 //! The audit trail: records of calls in CloudTrail's shape, kept in each region's catalog.
 //!
-//! Must not know how a call is judged, or what it does.
+//! Must not know how a call is authorized, or what it does.
 
 mod event;
 mod lookup;

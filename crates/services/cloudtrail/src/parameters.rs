@@ -1,4 +1,4 @@
-//! The parameters of a call as a record shows them. Only the members that its operation lists keep their values.
+//! The parameters of a call as a record shows them. Only the parameters that its operation lists keep their values.
 
 use serde_json::{Map, Value, json};
 
@@ -68,7 +68,7 @@ fn respelled(name: &str, value: Value) -> Value {
     }
 }
 
-/// As in CloudTrail's `dBInstanceIdentifier`.
+/// Lowercases the first letter, as in CloudTrail's `dBInstanceIdentifier`.
 fn small_first(name: &str) -> String {
     let mut letters = name.chars();
     letters

@@ -1,8 +1,8 @@
-//! The way of records into a region's catalog.
+//! Queues audit records and writes them to a region's catalog.
 //!
 //! Invariants
 //! - A record leaves the queue only after its commit. Its id is fixed, so a repeated commit adds nothing.
-//! - The transaction that adds records removes those for which their class has no room.
+//! - The transaction that adds records evicts those beyond their class's quota.
 //! - A record that finds the queue full is counted, and the count becomes a record.
 
 use std::collections::BTreeMap;
@@ -20,11 +20,11 @@ use quorate_wire::access::Operation;
 
 use crate::event::{Class, Event};
 
-/// As CloudTrail's event history.
+/// The retention period, as in CloudTrail's event history.
 pub(crate) const KEPT_MS: u64 = 90 * 24 * 3_600_000;
 /// Refusals cause at most one commit in this time.
 const GATHER: Duration = Duration::from_secs(1);
-/// The answer to a change waits so long for its record.
+/// How long the response to a change waits for its audit record to commit.
 const COMMIT_WAIT: Duration = Duration::from_secs(2);
 
 /// A stored record. Ids are in the order of time.
@@ -108,7 +108,7 @@ impl Trail {
         own.unwrap_or(&self.regions[0])
     }
 
-    /// Queues a record. False if the queue had no room.
+    /// Queues a record. False if the queue is full.
     pub fn note(&self, event: &Event) -> bool {
         let region = self.of(event);
         let mut queue = region.queue();

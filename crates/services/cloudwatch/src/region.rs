@@ -20,7 +20,7 @@ pub struct WatchRegion {
     pub catalog: Catalog,
     /// Its metrics.
     pub history: Arc<MetricHistory>,
-    /// The way out for its alarms.
+    /// Delivers its alarms' notifications.
     pub notifier: Arc<dyn Notifier>,
     /// Its rules of Contributor Insights.
     pub rules: Option<Arc<dyn InsightRules>>,

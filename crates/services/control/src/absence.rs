@@ -1,6 +1,6 @@
-//! How long nodes have been away, by the leader's own monotonic clock. Pure: time comes in.
+//! How long nodes have been down, by the leader's own monotonic clock. Pure: time comes in.
 //!
-//! A leader counts from its own beginning: what happened before it was there to see does not count.
+//! A leader counts only from the start of its own term.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use quorate_base::NodeId;
 
 use crate::messages::Sessions;
 
-/// Since when nodes have been away, in one term.
+/// When each node went down, within one leader's term.
 #[derive(Debug, Default)]
 pub struct Absence {
     term: u64,
@@ -19,7 +19,7 @@ pub struct Absence {
 }
 
 impl Absence {
-    /// Notes who is there; says for how long each of the others has been away.
+    /// Records which nodes are up, and returns each other node's downtime.
     pub fn note(&mut self, sessions: &Sessions, now: Instant) -> BTreeMap<NodeId, Duration> {
         if self.term != sessions.term {
             self.term = sessions.term;

@@ -1,4 +1,4 @@
-//! Reading, deciding and writing again when another writer came first.
+//! Retries of read-modify-write operations after a write conflict.
 
 use std::future::Future;
 use std::time::Duration;
@@ -7,14 +7,14 @@ use quorate_wire::frame::Refusal;
 
 use crate::error::CatalogError;
 
-/// How often something is tried.
+/// The maximum number of attempts.
 const ATTEMPTS_MAX: u64 = 16;
-/// Longest pause after the first conflict; after each later one it is longer by as much.
+/// The maximum backoff after the first conflict. It grows linearly with each further one.
 const PAUSE_MS: u64 = 10;
 
-/// What an attempt can fail with.
+/// An error that may be a write conflict.
 pub trait Contested {
-    /// Whether another writer came first.
+    /// Whether the error is a write conflict.
     fn is_conflict(&self) -> bool;
 }
 
@@ -40,11 +40,11 @@ impl From<CatalogError> for Refusal {
     }
 }
 
-/// Runs an attempt to read, decide and write; again when another writer came first. Who came second waits a little, for a
-/// random time: writers that come together would find each other again.
+/// Runs a read-modify-write attempt, and retries on conflict. The backoff has jitter, so that concurrent writers do not collide
+/// again.
 ///
 /// # Errors
-/// As the attempt; its conflict when others came first too often.
+/// The attempt's error, or its conflict once the retries are exhausted.
 pub async fn retry<T, E, F>(mut attempt: impl FnMut() -> F) -> Result<T, E>
 where
     E: Contested,

@@ -1,4 +1,4 @@
-//! The catalog as services use it: typed records over whatever carries them.
+//! The catalog as services use it: typed records over any backend.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::view::View;
 
 pub use quorate_base::Boxed;
 
-/// What carries a catalog: memory for tests, a Raft replica in a voter, calls to the leader elsewhere.
+/// A catalog's backend: memory in tests, a Raft replica in a voter, and RPCs to the leader elsewhere.
 pub trait Backend: Send + Sync {
     /// Commits a transaction.
     fn commit(&self, txn: Txn) -> Boxed<'_, Result<Outcome, CatalogError>>;
@@ -43,7 +43,7 @@ impl Catalog {
         Catalog::new(Arc::new(MemoryBackend::default()))
     }
 
-    /// The local view, for watching and for reads that may be a moment old.
+    /// The local view, for watching and for reads that may be slightly stale.
     #[must_use]
     pub fn view(&self) -> &View {
         self.backend.view()
@@ -76,7 +76,7 @@ impl Catalog {
         Ok(self.view())
     }
 
-    /// Makes a transaction, whole or not at all; on success the local view holds it.
+    /// Commits a transaction atomically; on success the local view holds it.
     ///
     /// # Errors
     /// `Conflict` when a condition did not hold. After `Unavailable` the transaction may or may not
@@ -88,11 +88,11 @@ impl Catalog {
         }
     }
 
-    /// Reads a record, lets `change` alter it, and writes it back; again when another writer came
-    /// first. `change` returning false means that nothing needs to be written.
+    /// Reads a record, lets `change` alter it, and writes it back; retries on a write conflict. `change` returning false means
+    /// that nothing needs to be written.
     ///
     /// # Errors
-    /// As `read` and `commit`; `Conflict` when the record is not there, or others came first too often.
+    /// As `read` and `commit`; `Conflict` when the record is not there, or the retries are exhausted.
     pub async fn update<R: Record>(
         &self,
         id: &str,

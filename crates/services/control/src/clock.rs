@@ -19,10 +19,10 @@ const CLOCKS: &str = "node.clocks";
 /// A slower answer is too inexact.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(700);
 const COMPARE_EVERY: Duration = Duration::from_secs(3);
-/// The pace before the first agreement, and between the two comparisons before a jump.
+/// The comparison interval before the first agreement, and between the two comparisons before a jump.
 const COMPARE_SOON: Duration = Duration::from_millis(50);
 
-/// One node's clocks at one moment.
+/// One reading of a node's clocks.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 struct Reading {
     host: UnixMillis,
@@ -57,7 +57,7 @@ fn decide_time(own: Reading, heard: &[Reading], voters: usize) -> UnixMillis {
         .find(has_majority)
         .or(own.agreed)
         .or_else(|| heard.iter().find_map(|reading| reading.agreed))
-        // Nothing tells which clock is right. Nothing expires early by the earliest.
+        // No clock is known to be right. Take the earliest, so that nothing expires early.
         .unwrap_or_else(|| hosts().fold(own.host, UnixMillis::min));
     if time.agrees_with(own.host) {
         own.host
@@ -66,7 +66,7 @@ fn decide_time(own: Reading, heard: &[Reading], voters: usize) -> UnixMillis {
     }
 }
 
-/// Has a node answer what its clocks show.
+/// Registers the RPC handler that returns this node's clock readings.
 pub fn tell_clocks(router: &mut Router) {
     router.on(CLOCKS, |_, (): ()| std::future::ready(Ok(Reading::own())));
 }
@@ -81,7 +81,7 @@ pub async fn keep_time(
 ) {
     let mut jump_seen = false;
     loop {
-        // Voters of an older release tell no time, but they grant a lease.
+        // Voters of an older release report no time, but they grant a lease.
         let had_lease = lease.is_held();
         let mut heard = ask_others(&node, &voters, &caller).await;
         let own = Reading::own();

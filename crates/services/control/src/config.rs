@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LeaseConfig {
-    /// How long a node may act on a renewal, from the moment it sent it.
+    /// How long a lease lasts, counted from when the node sent the renewal.
     pub lease_ms: u64,
-    /// What the catalog's leader waits beyond that, for clocks that run at different rates.
+    /// The extra time that the catalog's leader waits beyond the lease, to allow for clock drift.
     pub margin_ms: u64,
 }
 
@@ -45,7 +45,7 @@ impl LeaseConfig {
     /// Checks that the numbers can work.
     ///
     /// # Errors
-    /// A sentence that says which cannot.
+    /// A message that names the invalid setting.
     pub fn validate(&self) -> Result<(), String> {
         if self.lease_ms < 500 {
             return Err(format!(
@@ -69,5 +69,5 @@ pub(crate) const CATALOG_TIMEOUT: Duration = Duration::from_secs(6);
 pub(crate) const VOTER_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Pause after all voters said that they do not lead.
 pub(crate) const ELECTION_PAUSE: Duration = Duration::from_millis(50);
-/// How long a voter holds a watch that has nothing to tell.
+/// The long-poll timeout of a watch with no changes.
 pub(crate) const WATCH_WAIT: Duration = Duration::from_secs(10);

@@ -1,7 +1,7 @@
-//! The controllers' loop: looks, and writes down what is due.
+//! The controllers' reconcile loop: reads the state, and commits the changes that are due.
 //!
-//! Only where the catalog's leader is does a controller decide. Each change is conditional on the records that it was decided
-//! on and is made only in the term of the sessions that were looked at, so a controller that was deposed does no harm.
+//! A controller runs only on the catalog's leader. Each change is conditional on the records that it was based on, and on the
+//! term of the sessions that it read. So a deposed controller does no harm.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::roster::Roster;
 use crate::txn::Txn;
 use crate::view::View;
 
-/// Decisions that are on their way at a time: the failovers of a zone do not wait for each other's round trips.
+/// The most commits in flight: the failovers of a zone do not wait for each other's round trips.
 const COMMITS_AT_ONCE: usize = 16;
 
 /// The next full pass waits this many times as long as the last one took: while all has been well for `CALM_AFTER`, and
@@ -29,31 +29,31 @@ const COMMITS_AT_ONCE: usize = 16;
 const CALM_FACTOR: u32 = 1_000;
 const BUSY_FACTOR: u32 = 20;
 const CALM_AFTER: Duration = Duration::from_secs(3);
-/// A controller that rests longer has nothing that nodes report on.
+/// A controller with a longer polling interval than this has nothing that nodes report on.
 const REPORTS_MATTER_BELOW: Duration = Duration::from_secs(10);
 const ROUTINE_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// One change: the transaction and, for the log, what it is.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// What is written.
+    /// The transaction to commit.
     pub txn: Txn,
     /// As in `db1: status available`.
     pub what: String,
 }
 
-/// What decides for one service.
+/// The decision logic of one service.
 pub trait Controller: Send {
     /// The changes that are due, at most one to each record.
     ///
     /// # Errors
-    /// As the catalog.
+    /// The catalog cannot be read.
     fn plans(&mut self, view: &View, roster: Roster) -> Result<Vec<Plan>, CatalogError>;
 
     /// The changes that are due to the resources among `changed`. The next full pass finds what follows for others.
     ///
     /// # Errors
-    /// As the catalog.
+    /// The catalog cannot be read.
     fn plans_for(
         &mut self,
         view: &View,
@@ -63,10 +63,11 @@ pub trait Controller: Send {
         self.plans(view, roster)
     }
 
-    /// Longest time until the next look, when nothing was due in the last one and nothing changes.
+    /// The longest interval until the next pass, if the last one found nothing to do and nothing changes.
     fn rest(&self) -> Duration;
 
-    /// The keys of the catalog, as for [`View::watch`], whose changes cannot wait. A controller whose looks are cheap needs none.
+    /// The keys of the catalog, as for [`View::watch`], whose changes cannot wait. A controller whose passes are cheap needs
+    /// none.
     fn inputs(&self) -> Vec<String> {
         Vec::new()
     }
@@ -178,7 +179,7 @@ impl<C: Controller> Passes<'_, C> {
             for (plan, committed) in batch.iter().zip(join_all(commits).await) {
                 match committed {
                     Ok(_) => tracing::info!(decision = %plan.what, "decided"),
-                    // Somebody else wrote first: the next look sees it.
+                    // A concurrent write won; the next pass sees it.
                     Err(CatalogError::Conflict { .. }) => {}
                     Err(e) => return Err(e),
                 }

@@ -1,11 +1,11 @@
 //! Nodes whose processes have ended: known at once, without waiting for their sessions to run out.
 //!
-//! Each voter has a question open at every other node, which that one leaves unanswered for a while. When a process ends, its kernel
-//! closes its connections and refuses new ones. That is certain, and the node's engines end with it: their guards see to that. A node that
-//! is paused, hangs or is cut off closes nothing, and its session has to run out.
+//! Each voter keeps a long-poll RPC open to every other node. When a process ends, its kernel closes its connections and refuses
+//! new ones. That is certain, and the node's engines end with it: their guards see to that. A node that is paused, hangs or is
+//! cut off closes nothing, and its session has to expire.
 //!
-//! A network may refuse connections in place of a node that is there. Decisions on a death must be as safe as those on a session that
-//! is over while its node goes on: conditional on the record that was looked at, and on epochs.
+//! A network may refuse connections although the node is alive. So decisions after a detected death must be as safe as those
+//! after a live node's session expires: conditional on the record that was read, and fenced by epochs.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
@@ -27,11 +27,11 @@ use crate::record::key_of;
 use crate::replica::Replica;
 
 const STAYS: &str = "node.stays";
-/// How long a node leaves the question open.
+/// How long a node holds the long poll open.
 const STAYS_FOR: Duration = Duration::from_secs(30);
-/// How long a host may take to say whether a process listens.
+/// The connect timeout when probing whether a process listens.
 const REFUSAL: Duration = Duration::from_millis(500);
-/// Pause before a node is asked again that does not answer, or has ended.
+/// The retry delay for a node that does not respond or has exited.
 const AGAIN: Duration = Duration::from_millis(100);
 
 /// When processes of nodes were seen to have ended.
@@ -44,7 +44,8 @@ impl Deaths {
         ended.get(node).copied()
     }
 
-    /// Notes that the process has ended; false when that was known. The first moment counts: whoever renews after it is there.
+    /// Records that a node's process has exited; false if that was known. The first timestamp is kept: a node that renews after
+    /// it is alive.
     fn note(&self, node: &NodeId) -> bool {
         let mut ended = self.0.lock().expect("no holder of the lock panics");
         match ended.entry(node.clone()) {
@@ -62,7 +63,7 @@ impl Deaths {
     }
 }
 
-/// Leaves the question open, for as long as this process is there to do so.
+/// Registers the long-poll handler by which voters detect this process's exit.
 pub fn stay(router: &mut Router) {
     router.on(STAYS, move |_: Requester, open_ms: u64| async move {
         tokio::time::sleep(Duration::from_millis(open_ms).min(STAYS_FOR)).await;
@@ -70,7 +71,7 @@ pub fn stay(router: &mut Router) {
     });
 }
 
-/// Who else is told that a node's process has ended.
+/// A callback for the exit of a node's process.
 pub type OnEnd = Arc<dyn Fn(&NodeId) + Send + Sync>;
 
 /// Watches all other nodes for a voter, until the future is dropped.
@@ -124,7 +125,7 @@ async fn watch(
 ) {
     loop {
         let asked = Instant::now();
-        // One that had ended is to be known at once when it is there again, so that it may end again.
+        // Ask a dead node for an immediate reply, so that its return, and any further exit, is detected at once.
         let open_ms = match replica.deaths().of(&node) {
             Some(_) => 0,
             None => u64::try_from(STAYS_FOR.as_millis()).unwrap_or(u64::MAX),

@@ -22,7 +22,7 @@ use crate::txn::Txn;
 /// A disk that loses no more than this time may go unnoticed here.
 const ADVANCE_EVERY: Duration = Duration::from_secs(2);
 
-/// How far a node's disk has come. Id in the catalog: the node.
+/// A node's counter for detecting a disk rollback. Id in the catalog: the node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskStamp {
     /// Zero at first, and a new random number after each rollback.
@@ -44,22 +44,22 @@ impl DiskStamp {
     }
 }
 
-/// A disk that is not the one that the catalog last heard of.
+/// A detected rollback: the disk's stamp does not cover the catalog's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rollback {
     /// The disk's stamp.
     pub found: DiskStamp,
-    /// The catalog's.
+    /// The stamp in the catalog.
     pub expected: DiskStamp,
 }
 
 /// Why a stamp was not checked or written.
 #[derive(Debug, thiserror::Error)]
 pub enum StampError {
-    /// The catalog.
+    /// A catalog operation failed.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
-    /// The node's folder.
+    /// I/O in the node's folder failed.
     #[error("cannot use the file `disk-stamp`: {0}")]
     File(#[from] io::Error),
 }

@@ -15,7 +15,8 @@ use crate::store::Store;
 use crate::txn::{Condition, Txn, Write};
 use crate::view::View;
 
-/// A new catalog begins this far above its draft. A gateway that has seen more of the lost one then still takes it for newer.
+/// A new catalog's revision begins this far above its draft. A gateway that has seen more of the lost one then still takes it for
+/// newer.
 const REVISION_GAP: u64 = 1 << 32;
 
 /// A private copy of the catalog.

@@ -1,6 +1,6 @@
 //! The agents' loop: one driver for each member of a resource that is placed on a node, or that left something there.
 //!
-//! A driver looks, does what is next, and looks again: at once after a step, when something changes, or after a pause.
+//! A driver polls, executes the next step, and polls again: at once after a step, when something changes, or after an interval.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Debug, Display};
@@ -16,29 +16,29 @@ use crate::error::CatalogError;
 use crate::polling::{Polling, until_tick};
 use crate::view::View;
 
-/// Time between two looks at a member that is as it should be.
+/// The polling interval for a member in its desired state.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
-/// Time between two looks while something is under way elsewhere.
+/// The polling interval while waiting for work elsewhere.
 const WAIT_EVERY: Duration = Duration::from_millis(250);
-/// First and longest pause after a step that failed.
+/// The minimum and maximum backoff after a failed step.
 const RETRY_MIN: Duration = Duration::from_millis(100);
 const RETRY_MAX: Duration = Duration::from_secs(5);
-/// Longest time between two looks for members that have no driver yet.
+/// The longest interval between scans for members that have no driver yet.
 const GATHER_EVERY: Duration = Duration::from_secs(2);
-/// Pause after the catalog did not take a registration.
+/// The retry delay after a failed registration.
 const REGISTER_AGAIN: Duration = Duration::from_millis(300);
 
-/// What a look came to.
+/// The result of one reconcile pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress {
-    /// Something was done: look again at once.
+    /// A step was executed: poll again at once.
     Done,
-    /// All is as it should be.
+    /// The member is in its desired state.
     Steady,
-    /// The same, and whatever is urgent wakes the member. On a node with many it is polled less often.
+    /// The member is in its desired state, and urgent events wake it. A node with many members polls it less often.
     Idle,
-    /// Nothing runs, so only a change of the catalog is worth a look.
+    /// Nothing runs, so only a change of the catalog calls for a poll.
     Asleep,
     /// Something elsewhere has to happen first.
     Waiting,
@@ -51,20 +51,20 @@ pub trait Driven: Send + 'static {
     /// Why a step was not done.
     type Error: Display + Send;
 
-    /// Looks, and does what is next.
+    /// Polls the member's state, and executes the next step.
     fn poll(&mut self) -> impl Future<Output = Result<Progress, Self::Error>> + Send;
 
     /// The keys of the catalog, as for [`View::watch`], whose changes cannot wait for the next poll. At least one.
     fn inputs(&self) -> Vec<String>;
 
-    /// Waits for something of its own, beside changes of the catalog, that is worth a look. `after_failure`: the last step
-    /// failed and is tried again after its pause.
+    /// Waits for a local event, other than a catalog change, that calls for a poll. `after_failure`: the last step failed, and is
+    /// retried after its backoff.
     fn woken(&mut self, after_failure: bool) -> impl Future<Output = ()> + Send;
 
     /// Takes note of a step that failed. It is tried again.
     fn failed(&mut self, error: Self::Error) -> impl Future<Output = ()> + Send;
 
-    /// Stops what runs, in order: the node ends.
+    /// Stops the member's processes cleanly, when the node shuts down.
     fn end(self) -> impl Future<Output = ()> + Send;
 }
 
@@ -102,7 +102,7 @@ async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: Canc
                 until_tick(UnixMillis::now(), polling.idle_period())
             }
             Ok(Progress::Asleep) => Duration::MAX,
-            // What failed may rest before it is tried again.
+            // Keep the backoff: a failed step may be waiting before its retry.
             Ok(Progress::Waiting) => WAIT_EVERY,
             Err(e) => {
                 member.failed(e).await;
@@ -114,7 +114,7 @@ async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: Canc
         if current != inputs {
             inputs = current;
             bell = view.watch(&inputs);
-            // A new input may have changed since the look.
+            // A new input may have changed since the poll.
             bell.mark_changed();
         }
         tokio::select! {
@@ -127,8 +127,9 @@ async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: Canc
     member.end().await;
 }
 
-/// Drives every member of a node until `stop`, then ends them in order. `here` names those that are placed on the node or left
-/// something there; `member` makes what drives one of them, if it can. `table` is the key prefix of the records that place members.
+/// Drives every member of a node until `stop`, then stops them cleanly. `here` names those that are placed on the node or left
+/// something there; `member` builds the driver for one of them, if it can. `table` is the key prefix of the records that place
+/// members.
 pub async fn drive_all<K, D>(
     view: &View,
     polling: &Polling,
@@ -175,7 +176,7 @@ pub async fn drive_all<K, D>(
     }
 }
 
-/// Tells the catalog what a node has, until it is told. False when `stop` came first.
+/// Registers a node's capabilities in the catalog, retrying until it succeeds. False if `stop` came first.
 pub async fn register<F>(stop: &CancellationToken, mut tell: impl FnMut() -> F) -> bool
 where
     F: Future<Output = Result<(), CatalogError>>,
@@ -199,7 +200,7 @@ mod tests {
     use super::*;
     use crate::catalog::Catalog;
 
-    /// What a member is to answer, and what it was asked when.
+    /// A mock member's scripted results, and a log of its calls.
     #[derive(Clone, Default)]
     struct Script {
         answers: Arc<Mutex<Vec<Result<Progress, String>>>>,

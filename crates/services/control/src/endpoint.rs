@@ -16,17 +16,17 @@ pub struct Endpoint {
     /// Where gateways listen, for the life of the resource.
     #[serde(rename = "port")]
     pub at: EndpointAddress,
-    /// Where connections go, each to the next one in turn; empty while nobody serves: new connections then wait, bounded.
+    /// The servers that get connections, round-robin; empty while nobody serves: new connections then wait, with a timeout.
     pub targets: Vec<SocketAddr>,
     /// The epoch of the targets. When it changes, all older connections are cut at once; when it stays, those to targets
     /// that are not listed any more.
     pub epoch: Epoch,
-    /// How to treat what flows through.
+    /// The protocol of the relayed traffic.
     pub protocol: EndpointProtocol,
     /// The list of nodes that clients of a cache cluster get.
     pub cluster: Option<ClusterConfiguration>,
-    /// Whether connections may reach a target without a relay: its server needs no help with cancel requests, and clients
-    /// are told nothing on the way.
+    /// Whether connections may reach a target without a relay: its server needs no help with cancel requests, and the relay need
+    /// not answer any requests itself.
     #[serde(default)]
     pub direct: bool,
     /// Servers that keep the connections that they have, and get no new ones.
@@ -53,16 +53,16 @@ impl Endpoint {
 /// The protocol that the relay carries, as far as the relay must know it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EndpointProtocol {
-    /// Bytes are bytes.
+    /// The relay passes bytes through without inspecting them.
     Opaque,
     /// PostgreSQL: a connection that opens with a cancel request is handed to the target's node, which knows
     /// whether the cancel may be delivered.
     Postgres,
-    /// Memcached: questions for the cluster's configuration are answered here.
+    /// Memcached: the relay answers auto discovery requests itself.
     Memcached,
 }
 
-/// The nodes of a cache cluster, as its configuration endpoint tells them.
+/// The nodes of a cache cluster, as its configuration endpoint reports them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterConfiguration {
     /// Rises with each change of the nodes.
@@ -98,7 +98,7 @@ pub trait EndpointPorts: Send + Sync {
     /// time. None when everything is taken.
     fn reserve(&self, wanted: EndpointAddress) -> Option<EndpointAddress>;
 
-    /// The name that clients are told of an endpoint; none where its host does not find our names.
+    /// The DNS name reported for an endpoint; none if the host cannot resolve our names.
     fn name(&self, _region: &RegionName, _endpoint: &str) -> Option<String> {
         None
     }

@@ -45,7 +45,7 @@ impl fmt::Display for EndpointAddress {
     }
 }
 
-/// As the catalog has it: a number was all that there was before endpoints had addresses.
+/// The stored form. Older records have only a port number.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
 enum Written {

@@ -5,10 +5,10 @@ use quorate_base::RegionName;
 /// The domains that all names of endpoints lie in.
 pub const NAME_DOMAINS: [&str; 2] = ["rds.internal", "cache.internal"];
 
-/// What stands in AWS's names for the account and the kind of endpoint.
+/// Our label for the part of AWS's names that identifies the account and the kind of endpoint.
 const OWNER: &str = "quorate";
 
-/// Kinds of endpoints: how their ids in the catalog begin, what stands before the owner in their names, their domain.
+/// Kinds of endpoints: the prefix of their catalog ids, the prefix of the owner label in their names, and their domain.
 const KINDS: [(&str, &str, &str); 11] = [
     ("rds", "", NAME_DOMAINS[0]),
     ("rds-cluster", "cluster-", NAME_DOMAINS[0]),
@@ -23,7 +23,7 @@ const KINDS: [(&str, &str, &str); 11] = [
     ("elasticache-node", "node-", NAME_DOMAINS[1]),
 ];
 
-/// The name of the endpoint with this id in the catalog. None of an id that says of no kind that has names.
+/// The name of the endpoint with this id in the catalog. None if that kind of endpoint has no name.
 #[must_use]
 pub fn endpoint_name(region: &RegionName, id: &str) -> Option<String> {
     let (kind, resource) = id.split_once(':')?;
@@ -45,7 +45,7 @@ pub fn configuration_alias(id: &str) -> Option<String> {
     (!cache.contains([':', '/'])).then(|| format!("elasticache-cfg:{cache}"))
 }
 
-/// What certificates hold for the names of all endpoints of a region.
+/// The wildcard names with which certificates cover all endpoints of a region.
 #[must_use]
 pub fn name_patterns(region: &RegionName) -> Vec<String> {
     let kinds = KINDS.iter();

@@ -17,7 +17,7 @@ pub enum CatalogError {
     Unreadable {
         /// The entry's key.
         key: String,
-        /// What is wrong with it.
+        /// Why the entry cannot be read.
         why: String,
     },
 }

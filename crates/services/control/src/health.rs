@@ -95,7 +95,7 @@ impl HealthCheck {
         Box::pin(async move {
             let on_change = |fault: Option<Fault>| {
                 caller.set_muted(fault.is_some());
-                // The others may be gone, and its caches the last copies.
+                // The other hosts may be down, and this node's caches the last copies.
                 lease.set_withdrawn(fault.is_some_and(|fault| fault != Fault::IsolatedAgain));
                 // To a withdrawn node, all others are lost.
                 peers

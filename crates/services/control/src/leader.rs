@@ -19,19 +19,19 @@ use crate::messages::FromLeader;
 /// How many voters there must be time to ask: one that is stopped answers nobody.
 const VOTERS_ASKED_MIN: u32 = 4;
 
-/// Calls whichever voter leads. Remembers who it was.
+/// An RPC client for the catalog's leader. Caches which voter leads.
 pub(crate) struct LeaderCalls {
     caller: Arc<Caller>,
     voters: Vec<Voter>,
     believed: Mutex<usize>,
 }
 
-/// Whether a question may be put again after it went unanswered.
+/// Whether a request may be retried after it got no reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Repeat {
-    /// Asking twice does no harm.
+    /// The request is idempotent.
     Harmless,
-    /// It may have been acted on: only ask again when it is certain that it was not.
+    /// The request may have been executed: retry only if it certainly was not.
     Never,
 }
 
@@ -53,7 +53,7 @@ impl LeaderCalls {
         &self.caller
     }
 
-    /// Asks the leader, looking for it until `within` is over.
+    /// Sends a request to the leader, retrying leader discovery until `within` has elapsed.
     pub(crate) async fn ask<Q: Serialize, A: DeserializeOwned>(
         &self,
         method: &'static str,
@@ -116,7 +116,7 @@ impl LeaderCalls {
             .await
     }
 
-    /// Notes who leads, from somebody who knows better.
+    /// Updates the cached leader from a hint.
     pub(crate) fn hint(&self, leader: Option<&Voter>) {
         let known = leader.and_then(|v| self.voters.iter().position(|own| own.node == v.node));
         if let Some(at) = known {
@@ -124,7 +124,7 @@ impl LeaderCalls {
         }
     }
 
-    /// Looks next at the voter that was named, or at the one after the one that was asked.
+    /// Chooses the next voter to try: the one named as leader, or else the one after `asked`.
     fn believe(&self, named: Option<&Voter>, asked: usize) {
         let named = named.and_then(|v| self.voters.iter().position(|known| known.node == v.node));
         let mut believed = self.believed.lock().expect("no holder panics");

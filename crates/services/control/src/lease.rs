@@ -51,7 +51,7 @@ impl Lease {
         }
     }
 
-    /// Tells when the lease ends, each time that this changes; none before the first renewal.
+    /// Watches the lease's deadline, which is none before the first renewal.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<Option<Instant>> {
         self.shared.until.subscribe()
@@ -63,7 +63,7 @@ impl Lease {
         &self.shared.polling
     }
 
-    /// Whether the lease is in force at this moment.
+    /// Whether the lease is currently valid.
     #[must_use]
     pub fn is_held(&self) -> bool {
         self.shared
@@ -109,7 +109,7 @@ impl Lease {
         self.observe(&key, sentence.map(String::into_bytes));
     }
 
-    /// What the next renewal reports.
+    /// The observations that the next renewal reports.
     ///
     /// # Panics
     /// When a holder of the lock has panicked.

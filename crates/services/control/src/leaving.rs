@@ -10,8 +10,8 @@ use crate::error::CatalogError;
 use crate::record::{Record, Stored};
 use crate::view::View;
 
-/// A node that gives up what lies on it. Id in the catalog: the node's id. Each service's controller places nothing new there,
-/// and puts what is there on other nodes while this one still serves it.
+/// A node that is being drained. Id in the catalog: the node's id. Each service's controller places nothing new there, and puts
+/// what is there on other nodes while this one still serves it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leaving {
     /// When that was asked for.

@@ -1,4 +1,4 @@
-//! The ways to other regions, which can be cut and slowed. Must not know what flows over them.
+//! Links to other regions, which can be cut and slowed. Must not know what flows over them.
 //!
 //! A region calls a neighbour with a token that the neighbour has made for it. So neither trusts the other's authority.
 
@@ -19,17 +19,17 @@ use crate::{CatalogError, Mirror, NodeRecord, Record, Stored, View};
 
 /// The method that a node answers once it has a revision of the catalog.
 const SEEN: &str = "links.seen";
-/// Longest wait for a node's answer, without the delays of the way.
+/// The timeout for a node's reply, excluding the link's injected delay.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// The way from this region to another. Id in the catalog: that region's name.
+/// The link from this region to another. Id in the catalog: that region's name.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Link {
-    /// What the other region lets this one in with: a secret. None once that region was given up for lost.
+    /// The secret token with which this region authenticates to the other. None once that region was declared lost.
     pub token: Option<String>,
     /// Whether this region's calls fail. The other region's calls are answered all the same.
     pub is_cut: bool,
-    /// How long this region's questions and answers take.
+    /// The latency injected into this region's requests and replies.
     pub delay_ms: u64,
 }
 
@@ -44,10 +44,10 @@ pub enum LinkError {
     /// It was never linked.
     #[error("there is no link to {0}")]
     Missing(RegionName),
-    /// It is not to be waited for.
+    /// The region was declared permanently lost.
     #[error("{0} was unlinked")]
     GivenUp(RegionName),
-    /// Somebody has cut the way.
+    /// The link was cut on purpose.
     #[error("the link to {0} is cut")]
     Cut(RegionName),
     /// Its nodes do not answer.
@@ -65,7 +65,7 @@ struct Neighbour {
     token: String,
     caller: Caller,
     nodes: Vec<NodeInfo>,
-    /// Counts through `nodes`: one is asked for as long as it answers.
+    /// An index into `nodes`, which advances when the current node fails to respond.
     turn: AtomicUsize,
 }
 
@@ -77,7 +77,7 @@ pub struct Links {
 }
 
 impl Links {
-    /// Calls by the links in this view.
+    /// Creates a client for the links in this view.
     #[must_use]
     pub fn new(view: View) -> Arc<Links> {
         Arc::new(Links {
@@ -122,10 +122,10 @@ impl Links {
         Ok(neighbour)
     }
 
-    /// Asks any node of another region.
+    /// Sends an RPC to any node of another region.
     ///
     /// # Errors
-    /// After `Call` the question may have been acted on.
+    /// After `Call` the request may have been executed.
     pub async fn call<Q: Serialize, A: DeserializeOwned>(
         &self,
         to: &RegionName,
@@ -172,7 +172,7 @@ impl Links {
         Err(failed)
     }
 
-    /// Answers a method for other regions.
+    /// Registers an RPC handler for other regions.
     pub fn offer<Q, A, Fut>(
         self: &Arc<Self>,
         router: &mut Router,
@@ -210,7 +210,7 @@ impl Links {
         });
     }
 
-    /// Waits until every node that answers goes by a change of the links.
+    /// Waits until every reachable node has seen a change of the links.
     ///
     /// # Errors
     /// When a record cannot be read.

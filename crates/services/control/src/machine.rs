@@ -11,7 +11,7 @@ use crate::store::{Change, Outcome, Store};
 use crate::txn::Txn;
 use crate::view::View;
 
-/// Changes kept one by one for watches; who is further behind gets the whole catalog.
+/// The number of changes kept for watches. A watcher that lags further gets the whole catalog.
 const CHANGES_KEPT_MAX: usize = 4_096;
 /// Version of the snapshot's encoding: postcard of `Store`.
 const SNAPSHOT_FORMAT: u8 = 1;
@@ -35,9 +35,9 @@ impl CatalogMachine {
         &self.view
     }
 
-    /// What changed after `since`.
+    /// The changes after `since`.
     pub(crate) fn changes_since(&self, since: Revision) -> WatchAnswer {
-        // Read first: changes that come after it are told twice rather than not at all.
+        // Read the revision first, so that later changes are delivered twice rather than missed.
         let revision = self.view.revision();
         let recent = self.recent.lock().expect("no holder of the lock panics");
         if since < recent.complete_above {
@@ -71,7 +71,7 @@ impl StateMachine for CatalogMachine {
     fn apply(&self, index: u64, command: &[u8]) -> Vec<u8> {
         let revision = Revision(index);
         let outcome = match postcard::from_bytes::<Txn>(command) {
-            // Remembered before the bell rings: a watch that wakes up finds the change.
+            // Record the change before notifying, so that a woken watcher finds it.
             Ok(txn) => self
                 .view
                 .apply(revision, &txn, |changes| self.remember(revision, changes)),

@@ -1,4 +1,4 @@
-//! What processes ask the catalog's voters.
+//! RPC messages for the catalog's voters.
 
 use std::collections::BTreeMap;
 
@@ -35,21 +35,21 @@ pub(crate) enum FromLeader<T> {
 /// Asks for what changed after a revision.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct WatchQuestion {
-    /// What the caller's view holds.
+    /// The revision of the caller's view.
     pub(crate) since: Revision,
 }
 
-/// What changed.
+/// The reply to a watch request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum WatchAnswer {
-    /// All changes after the question's revision, up to this one.
+    /// All changes after the request's revision, up to this one.
     Changes(Revision, Vec<Change>),
     /// The voter no longer knows the changes one by one: the whole catalog.
     Whole(Store),
 }
 
-/// What a node sees of its engines, by a key that the service chose. Opaque to `control`. `Bytes` are written as a `Vec<u8>` is,
-/// and read at once, not byte by byte.
+/// A node's observations of its engines, by a key that the service chose. Opaque to `control`. `Bytes` are written as a `Vec<u8>`
+/// is, and read at once, not byte by byte.
 pub type Observations = BTreeMap<String, Bytes>;
 
 /// Renews a node's session.
@@ -57,7 +57,7 @@ pub type Observations = BTreeMap<String, Bytes>;
 pub(crate) struct RenewQuestion {
     /// The node that renews: it must be the caller.
     pub(crate) node: NodeId,
-    /// All that it observes at the moment.
+    /// All of the node's current observations.
     pub(crate) observed: Observations,
 }
 
@@ -72,7 +72,7 @@ pub struct Session {
     pub ended_ms: Option<u64>,
     /// Milliseconds since the last renewal; none when this leader has not heard of it.
     pub silent_ms: Option<u64>,
-    /// What it observed when it last renewed.
+    /// The observations from the node's last renewal.
     pub observed: Observations,
 }
 
@@ -97,7 +97,7 @@ impl Session {
 /// The leader's sessions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sessions {
-    /// Who answers.
+    /// The leader that sent this reply.
     pub leader: NodeId,
     /// Its term.
     pub term: u64,

@@ -1,4 +1,4 @@
-//! Decoded copies of one table of the catalog, kept from one look to the next.
+//! A cache of the decoded records of one catalog table.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -17,7 +17,7 @@ pub struct Mirror<R> {
     records: BTreeMap<String, Arc<Stored<R>>>,
     /// Ids by [`Record::index_keys`].
     index: BTreeMap<String, BTreeSet<String>>,
-    /// What the view held at the last refresh, at least; none before.
+    /// A lower bound on the view's revision at the last refresh; none before the first.
     seen: Option<Revision>,
 }
 
@@ -32,7 +32,7 @@ impl<R> Default for Mirror<R> {
 }
 
 impl<R: Record> Mirror<R> {
-    /// Takes over what the view holds; whether anything was different.
+    /// Updates the mirror from the view. Returns whether anything changed.
     ///
     /// # Errors
     /// `Unreadable` when this build cannot read an entry; the mirror is then as it was before.
@@ -157,7 +157,7 @@ impl<R: Record> Mirror<R> {
         self.records.get(id).map(AsRef::as_ref)
     }
 
-    /// The same, to keep beyond the next refresh.
+    /// A shared handle to the record with this id, which outlives the next refresh.
     #[must_use]
     pub fn shared(&self, id: &str) -> Option<Arc<Stored<R>>> {
         self.records.get(id).cloned()

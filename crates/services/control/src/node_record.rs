@@ -11,7 +11,7 @@ use crate::record::Record;
 /// A node of the region. Id in the catalog: the node's id. Written by the node at each start.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRecord {
-    /// Where it is called.
+    /// The node's RPC address.
     pub address: SocketAddr,
     /// Whether it votes in the catalog.
     pub voter: bool,
@@ -22,13 +22,13 @@ pub struct NodeRecord {
     /// Whether its engines know the certificates of single resources.
     #[serde(default)]
     pub separates_replication: bool,
-    /// Whether it must seal the files of encrypted resources, and cannot.
+    /// Whether it must encrypt the files of encrypted resources, and cannot.
     #[serde(default)]
     pub refuses_encrypted: bool,
     /// The newest format of volumes' records that it reads; 0 from a program that knows only the first.
     #[serde(default)]
     pub volume_format: u32,
-    /// Whether it reads sealed objects of the archive.
+    /// Whether it reads encrypted objects of the archive.
     #[serde(default)]
     pub reads_sealed: bool,
 }

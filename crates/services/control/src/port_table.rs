@@ -1,7 +1,7 @@
 //! Which endpoint has which port of which address: no two have the same.
 //!
-//! Invariant: whoever gives an endpoint an address writes a claim of it in the same transaction, on the condition that nobody
-//! did since the endpoints were read. Of two that choose one at the same moment, one reads again.
+//! Invariant: the transaction that gives an endpoint an address also writes a claim, on condition that none was written since the
+//! endpoints were read. Of two concurrent claims, one must retry.
 
 use std::sync::Arc;
 
@@ -16,8 +16,8 @@ use crate::record::Record;
 use crate::txn::Txn;
 use crate::view::View;
 
-/// The last endpoint that was given an address. Id in the catalog: the port, or address and port. It stays when the endpoint goes: what an endpoint
-/// has stands in its own record.
+/// The last endpoint that was given an address. Id in the catalog: the port, or address and port. The claim outlives the
+/// endpoint, whose own record says which address it holds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PortClaim {
     /// The endpoint's id.
@@ -29,7 +29,7 @@ impl Record for PortClaim {
     const VERSION: u32 = 1;
 }
 
-/// Where a region's endpoints are at one moment.
+/// A snapshot of the addresses of a region's endpoints.
 #[derive(Debug, Clone)]
 pub struct PortTable {
     claims: Arc<Mirror<PortClaim>>,
@@ -40,7 +40,7 @@ impl PortTable {
     /// The newest committed state.
     ///
     /// # Errors
-    /// As the catalog.
+    /// The catalog cannot be read.
     pub async fn read(catalog: &Catalog) -> Result<PortTable, CatalogError> {
         PortTable::seen(catalog.current_view().await?)
     }
@@ -48,9 +48,9 @@ impl PortTable {
     /// The state that a view has.
     ///
     /// # Errors
-    /// As the catalog.
+    /// The catalog cannot be read.
     pub fn seen(view: &View) -> Result<PortTable, CatalogError> {
-        // Claims first: an endpoint that comes after them comes with a newer claim.
+        // Read the claims first: an endpoint created after that has a newer claim.
         Ok(PortTable {
             claims: view.table()?,
             endpoints: view.table()?,

@@ -1,4 +1,4 @@
-//! What a service keeps in the catalog, and the envelope it is kept in.
+//! The records that services keep in the catalog, and their versioned envelope.
 //!
 //! A record is stored as JSON `{"v": VERSION, "r": …}` under `TABLE/id`. A record of an older version
 //! is brought forward by `migrate` when it is read; nothing rewrites the catalog in bulk.

@@ -1,4 +1,4 @@
-//! The hook by which a service takes part in the ways back from a disaster (`docs/design/disasters.md`).
+//! The hook by which a service takes part in disaster recovery (`docs/design/disasters.md`).
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ pub trait Recoverable: Sync {
     /// The tables that do not come back from the archive: those about hosts and their disks, and events.
     fn local_tables(&self) -> &'static [&'static str];
 
-    /// The tables that say what the archive's objects are. They are archived without a seal.
+    /// The tables that describe the archive's objects. They are archived unencrypted.
     fn backup_tables(&self) -> &'static [&'static str];
 
     /// Removes the secrets from those tables that the objects themselves do not hold.
@@ -29,12 +29,12 @@ pub trait Recoverable: Sync {
         Ok(())
     }
 
-    /// Also removes the secrets that only sealed objects hold.
+    /// Also removes the secrets that only encrypted objects hold.
     fn redact_encrypted(&self, _backups: &mut Draft) -> Result<(), CatalogError> {
         Ok(())
     }
 
-    /// Whether a new object is known to belong to a resource without encryption. All others are sealed.
+    /// Whether a new object is known to belong to a resource without encryption. All others are encrypted.
     fn is_unencrypted(&self, _catalog: &View, _object: &str) -> Result<bool, CatalogError> {
         Ok(false)
     }
@@ -69,7 +69,7 @@ pub trait Recoverable: Sync {
         now: UnixMillis,
     ) -> Result<Option<String>, CatalogError>;
 
-    /// Has every resource made anew from its latest backup. Follows `fork`.
+    /// Sets every resource up to be restored from its latest backup. Follows `fork`.
     fn restore(&self, catalog: &mut Draft, now: UnixMillis) -> Result<Vec<Fate>, CatalogError>;
 
     /// Has every resource go on from its copies in one zone. All other nodes come back empty. Follows `fork`.
@@ -80,7 +80,7 @@ pub trait Recoverable: Sync {
         now: UnixMillis,
     ) -> Result<Vec<Fate>, CatalogError>;
 
-    /// How far a restored resource is.
+    /// A restored resource's progress.
     fn comeback(&self, catalog: &Draft, id: &str) -> Result<Comeback, CatalogError>;
 }
 
@@ -89,7 +89,7 @@ pub trait Recoverable: Sync {
 pub struct Objects {
     /// Their names.
     pub names: Vec<String>,
-    /// One more, which lists yet others.
+    /// A manifest object, which lists further objects.
     pub manifest: Option<String>,
 }
 
@@ -100,9 +100,9 @@ pub struct Archived {
     pub name: Option<String>,
     /// The resource that it is of.
     pub resource: String,
-    /// The first moment that it restores.
+    /// The earliest restorable time.
     pub earliest: UnixMillis,
-    /// The last one.
+    /// The latest restorable time.
     pub latest: UnixMillis,
     /// The id of its record.
     pub id: String,
@@ -114,7 +114,7 @@ pub struct Archived {
 }
 
 impl Archived {
-    /// A backup of one moment.
+    /// A backup of a single point in time.
     #[must_use]
     pub fn snapshot(
         id: &str,
@@ -140,7 +140,7 @@ impl Archived {
 pub struct Fate {
     /// The id of its record.
     pub id: String,
-    /// The moment of its backup, if it comes from one.
+    /// The point in time of its backup, if it is restored from one.
     pub as_of: Option<UnixMillis>,
     /// Where its data comes from, and what it may lack.
     pub source: String,
@@ -164,7 +164,7 @@ impl Fate {
     }
 }
 
-/// How far a restored resource is.
+/// A restored resource's progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Comeback {
     /// It has no node yet, and needs one with this engine.

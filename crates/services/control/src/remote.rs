@@ -1,7 +1,7 @@
 //! The catalog in a process that does not vote: a gateway, or a further node of a zone.
 //!
-//! It watches every voter at once and takes whichever tells a change first: so a voter that is stopped or cut
-//! off holds nothing up.
+//! It watches every voter at once and takes whichever reports a change first: so a voter that is stopped or cut off holds nothing
+//! up.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +27,7 @@ const WATCH_PAUSE: Duration = Duration::from_millis(200);
 /// The first pauses are shorter, because voters often start together with this process.
 const FIRST_PAUSES: [Duration; 40] = [Duration::from_millis(25); 40];
 
-/// The catalog over calls to its voters.
+/// A catalog backend that uses RPCs to the voters.
 pub struct Remote {
     leader: Arc<LeaderCalls>,
     view: View,

@@ -1,4 +1,4 @@
-//! A voter's replica of the catalog: what answers everybody else, and serves its own node.
+//! A voter's replica of the catalog. It serves its own node, and other processes by RPC.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -105,7 +105,7 @@ impl Replica {
         Catalog::new(self.clone())
     }
 
-    /// Answers the calls of other processes.
+    /// Registers the catalog's RPC handlers.
     pub fn route(self: &Arc<Self>, router: &mut Router) {
         self.group.route(router);
         let replica = self.clone();
@@ -140,7 +140,7 @@ impl Replica {
         });
     }
 
-    /// Tells each change of leadership.
+    /// Watches leadership changes.
     #[must_use]
     pub fn watch_leadership(&self) -> watch::Receiver<Leadership> {
         self.group.watch_leadership()
@@ -182,9 +182,8 @@ impl Replica {
         })
     }
 
-    /// Makes a transaction that was decided on this voter's sessions of a term, whole or not at all; only while this
-    /// voter leads in that term. Never handed on: a leader that was cut off takes everybody for silent, and what it
-    /// decides on that must not be made by the one that replaced it.
+    /// Commits a transaction that was based on this voter's sessions, only while it still leads in that term. It is never
+    /// forwarded: a partitioned leader considers all nodes down, and its successor must not commit decisions based on that.
     ///
     /// # Errors
     /// As `Catalog::commit`; `Unavailable` too when this voter does not lead in that term any more.
@@ -244,7 +243,7 @@ impl Replica {
 
     /// Wakes the controllers when this voter comes to lead, a session ends, or a node has urgent news. Runs until it is dropped.
     pub async fn monitor_sessions(self: Arc<Self>) {
-        /// The session table takes a longer gap for a pause of this process.
+        /// The session table would treat a longer interval as a pause of this process.
         const POLL_EVERY: Duration = Duration::from_millis(200);
         let mut bell = self.view().subscribe();
         loop {
@@ -313,7 +312,7 @@ impl Replica {
         &self.deaths
     }
 
-    /// Acts on a node whose process has ended: controllers look, and a leader is succeeded, both at once.
+    /// Handles the exit of a node's process at once: wakes the controllers, and starts an election if that node led.
     pub(crate) fn node_ended(self: &Arc<Self>, node: &NodeId) {
         self.renewed.notify_waiters();
         if self.group.leadership().leader == Some(voter_id(node)) {
@@ -342,7 +341,7 @@ impl Replica {
 
     async fn watch_here(&self, question: &WatchQuestion) -> WatchAnswer {
         let mut bell = self.view().subscribe();
-        // Time running out is an answer too: nothing changed.
+        // A timeout just means that nothing changed.
         let _ =
             tokio::time::timeout(WATCH_WAIT, bell.wait_for(|seen| *seen > question.since)).await;
         self.machine.changes_since(question.since)

@@ -1,4 +1,4 @@
-//! Which nodes the region has, which of them are there, and what they report: at one moment, as the catalog's leader sees it.
+//! A snapshot of the region's nodes, their liveness and their reports, as the catalog's leader sees them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::leaving::Leaving;
 use crate::messages::{Session, Sessions};
 use crate::view::View;
 
-/// The region's nodes at one moment.
+/// A snapshot of the region's nodes.
 #[derive(Debug, Clone)]
 pub struct Roster {
     sessions: BTreeMap<NodeId, Session>,
@@ -60,10 +60,9 @@ impl Roster {
         alive.map(|(node, _)| node.clone()).collect()
     }
 
-    /// Those of them that are there for sure: this leader has heard of them, and long after it last heard of any node whose
-    /// session ran out. Who fell silent together with such a node may still be taken for alive when that one no longer is;
-    /// renewals come several times in half the life of a session. Whose process has ended is known at once; the other nodes of
-    /// its zone may be about to be found so, until they renew.
+    /// The nodes that are certainly up: this leader heard from them well after it last heard from any node whose session expired.
+    /// A node that failed together with such a node may still count as alive; renewals come several times per half session. A
+    /// process exit is detected at once, and puts the other nodes of its zone in doubt until they renew.
     #[must_use]
     pub fn heard(&self) -> BTreeSet<NodeId> {
         let sessions = || self.sessions.values();
@@ -113,13 +112,13 @@ impl Roster {
         self.away.get(node).copied().unwrap_or_default()
     }
 
-    /// The same in milliseconds.
+    /// How long the node has been without a session, in milliseconds.
     #[must_use]
     pub fn away_ms(&self, node: &NodeId) -> u64 {
         u64::try_from(self.away(node).as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// For how long nothing should lie on the node any more: of one that is to leave the region, for ever.
+    /// How long the node has been unfit to hold copies; the maximum for a node that is leaving the region.
     #[must_use]
     pub fn unfit_ms(&self, node: &NodeId) -> u64 {
         if self.leaves(node) {
@@ -129,7 +128,7 @@ impl Roster {
         }
     }
 
-    /// What the node last reported under a key; none when it is not there, or this build cannot read it.
+    /// The node's last report under a key; none if it is absent, or this build cannot read it.
     #[must_use]
     pub fn report<T: DeserializeOwned>(&self, node: &NodeId, key: &str) -> Option<T> {
         let observed = &self.sessions.get(node)?.observed;
@@ -164,7 +163,7 @@ mod tests {
         let a1 = "us-east-1a-1";
         let a2 = "us-east-1a-2";
         let b1 = "us-east-1b-1";
-        // A session that ran out: who was silent as long is in doubt, wherever it is.
+        // An expired session: every node that has been silent as long is in doubt, in any zone.
         let out = [
             (a1, Some(2_100), None),
             (a2, Some(1_500), None),

@@ -20,7 +20,7 @@ impl RegionSecret {
     /// The secret for a purpose. If the region has none yet, `fresh` becomes it.
     ///
     /// # Errors
-    /// As the catalog. A secret that the view has needs no quorum.
+    /// The catalog's errors. A secret that is in the view needs no quorum.
     pub async fn agree(
         catalog: &Catalog,
         purpose: &str,

@@ -1,8 +1,8 @@
 //! Node sessions as the catalog's leader keeps them, in memory.
 //!
 //! Invariants
-//! - A renewal counts from the moment it was received, and only after a quorum confirmed the
-//!   leadership later than that: so no later leader's term began before it.
+//! - A renewal counts from when it was received, and only after a quorum confirmed the leadership later than that: so no later
+//!   leader's term began before it.
 //! - A new leader counts every node as renewed at the start of its term.
 //! - A leader that was itself stopped for a while counts every node as renewed when it goes on.
 
@@ -17,7 +17,7 @@ use quorate_consensus::ON_ITS_WAY;
 use crate::config::LeaseConfig;
 use crate::messages::{Observations, Session, URGENT};
 
-/// A pause of the leader's own loop beyond this is its own, not the nodes' silence.
+/// A longer gap in the leader's loop counts as a pause of the leader, not as the nodes' silence.
 const OWN_PAUSE_MAX: Duration = Duration::from_millis(400);
 
 /// The sessions of one term of one leader.
@@ -41,7 +41,7 @@ impl SessionTable {
         }
     }
 
-    /// Notes a renewal that was received at `at`; whether it tells anything beside that the node is still there.
+    /// Records a renewal received at `at`. Returns whether it carries news beyond the node's liveness.
     pub fn renew(&mut self, node: NodeId, at: Instant, observed: Observations) -> bool {
         let known = self.renewed.get(&node);
         if known.is_some_and(|(earlier, _)| *earlier > at) {

@@ -26,18 +26,17 @@ pub struct Entry {
     pub revision: Revision,
     /// The enveloped record.
     pub value: Bytes,
-    /// What was read of it.
+    /// The cache of the decoded record.
     #[serde(skip)]
     decoded: Decoded,
 }
 
-/// A record that was read once: controllers and agents look at all records several times a second. Copies of an entry share
-/// it.
+/// A cache of a decoded record: controllers and agents read all records several times a second. Clones of an entry share it.
 #[derive(Clone, Default)]
 struct Decoded(Arc<OnceLock<Box<dyn Any + Send + Sync>>>);
 
 impl Entry {
-    /// Reads the record in it, without a copy where it was read before.
+    /// Gives access to the entry's record, without a copy if it is cached.
     pub(crate) fn inspect<R: Record, T>(
         &self,
         key: &str,
@@ -61,7 +60,7 @@ impl Entry {
             return Ok(record.clone());
         }
         let record: R = decode(key, &self.value)?;
-        // Who reads it as something else, or at the same moment, reads it anew.
+        // A concurrent reader, or one of another type, decodes the record again.
         let _ = self.decoded.0.set(Box::new(record.clone()));
         Ok(record)
     }
@@ -77,7 +76,7 @@ impl fmt::Debug for Decoded {
     }
 }
 
-/// It says nothing that the bytes do not.
+/// The cache derives from the bytes, so it does not affect equality.
 impl PartialEq for Decoded {
     fn eq(&self, _: &Decoded) -> bool {
         true
@@ -86,12 +85,12 @@ impl PartialEq for Decoded {
 
 impl Eq for Decoded {}
 
-/// What became of a transaction.
+/// The outcome of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// Made, at this revision.
+    /// Committed at this revision.
     Committed(Revision),
-    /// Not made: the condition on this key did not hold.
+    /// Rejected: the condition on this key did not hold.
     Conflict(String),
 }
 
@@ -143,8 +142,7 @@ impl Store {
             .map(|(key, entry)| (key.as_str(), entry))
     }
 
-    /// Applies the transaction that the log holds at `revision`. Returns what became of it and the
-    /// keys that it changed.
+    /// Applies the transaction that the log holds at `revision`. Returns its outcome and the keys that it changed.
     pub fn apply(&mut self, revision: Revision, txn: &Txn) -> (Outcome, Vec<Change>) {
         assert!(
             revision > self.revision,

@@ -1,7 +1,7 @@
-//! A node's queue for heavy work, shared by all its agents. Promotions take no turn.
+//! A node's queue for heavy work, shared by all its agents. Promotions bypass it.
 //!
-//! Work waits only for work that is at least as urgent. A turn blocks others for `BLOCKS_MAX` at most, so a copy that takes hours
-//! or hangs cannot stop the node.
+//! Work waits only for work that is at least as urgent. A permit blocks others for `BLOCKS_MAX` at most, so a copy that takes
+//! hours or hangs cannot stop the node.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 const BLOCKS_MAX: Duration = Duration::from_secs(20);
-/// Nothing signals that a turn has stopped blocking by age.
+/// The polling interval: no notification is sent when a permit times out.
 const POLL_EVERY: Duration = Duration::from_secs(1);
 
 /// The detail that a member reports while it is queued.
@@ -45,7 +45,7 @@ struct Shared {
 #[derive(Debug, Default)]
 struct Queue {
     issued: u64,
-    /// All turns in their order, each with the time at which it was granted.
+    /// All permits in their order, each with the time at which it was granted.
     turns: BTreeMap<(Work, u64), Option<Instant>>,
 }
 
@@ -129,7 +129,7 @@ impl Turn {
         }
     }
 
-    /// Waits until a queued turn is granted; for ever if `held` is not queued.
+    /// Waits until a queued permit is granted; for ever if `held` is not queued.
     pub async fn comes_up(held: Option<&Turn>) {
         match held.filter(|turn| turn.turns.queue().turns[&turn.place].is_none()) {
             Some(turn) => turn.granted().await,

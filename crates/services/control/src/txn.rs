@@ -1,4 +1,4 @@
-//! Transactions: conditions and writes that happen whole or not at all.
+//! Transactions: conditions and writes that apply atomically.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -62,8 +62,8 @@ impl Txn {
         self
     }
 
-    /// Writes a record again, unchanged, if there is one. A request that deletes it at the same moment then conflicts, reads
-    /// again, and finds the new user of the record.
+    /// Writes a record again, unchanged, if there is one. A concurrent request that deletes it then conflicts, reads again, and
+    /// finds the new user of the record.
     pub fn hold<'r, R: Record>(self, read: impl Into<Option<&'r Stored<R>>>) -> Txn {
         match read.into() {
             Some(read) => self.replace(read, &read.record),

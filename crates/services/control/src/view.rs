@@ -17,7 +17,7 @@ use crate::store::{Change, Entry, Outcome, Store};
 use crate::txn::Txn;
 use crate::watchers::Watchers;
 
-/// A shared copy of the catalog, and a bell that rings when it changes. Cheap to clone.
+/// A shared copy of the catalog, with change notifications. Cheap to clone.
 #[derive(Clone)]
 pub struct View {
     state: Arc<RwLock<(Store, ChangeLog)>>,
@@ -147,7 +147,7 @@ impl View {
         self.with(|store| store.get(&key_of::<R>(id)).map(|entry| entry.revision))
     }
 
-    /// One record that is wanted.
+    /// Finds one record that matches a predicate.
     ///
     /// # Errors
     /// As [`View::list`].
@@ -215,8 +215,7 @@ impl View {
         self.change(|store, _| store.advance(revision));
     }
 
-    /// Takes over changes that lead from `since` to `revision`; does nothing when the view does not
-    /// lie between the two.
+    /// Applies changes that lead from `since` to `revision`; does nothing when the view does not lie between the two.
     pub(crate) fn follow(&self, since: Revision, revision: Revision, changes: &[Change]) {
         self.change(|store, log| {
             if since <= store.revision() && store.revision() < revision {
@@ -227,7 +226,7 @@ impl View {
         });
     }
 
-    /// Takes over a whole catalog, unless it is older than the view.
+    /// Replaces the view with a full catalog, unless that is older.
     pub(crate) fn replace(&self, with: Store) {
         self.change(|store, log| {
             if with.revision() > store.revision() {

@@ -310,7 +310,7 @@ async fn a_voter_that_lost_its_disk_does_not_vote_with_one_that_was_away() {
     let list = world.catalog(0).list::<Note>().await.unwrap();
     let ids: Vec<&str> = list.iter().map(|n| n.id.as_str()).collect();
     assert_eq!(ids, ["first", "late", "without-a"]);
-    // The one that had forgotten votes again: with it alone the group goes on.
+    // The voter that lost its disk votes again, and completes the quorum.
     let back = &mut world.running[1].as_mut().unwrap().forming;
     tokio::time::timeout(Duration::from_secs(30), back)
         .await

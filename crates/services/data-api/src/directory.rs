@@ -20,7 +20,7 @@ pub enum Dialect {
     Mysql,
 }
 
-/// The way to a cluster's writer.
+/// The connection details of a cluster's writer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Writer {
     /// The cluster's endpoint.
@@ -40,7 +40,7 @@ pub trait Directory: Send + Sync {
     /// The writer of the cluster with this ARN, if the cluster has the Data API.
     async fn writer(&self, call: &Call, arn: &str) -> Result<Writer, Refusal>;
 
-    /// The rights to `action` on a cluster, and to the value of a secret.
+    /// The permissions needed for `action` on a cluster, and to read a secret's value.
     async fn needs(
         &self,
         call: &Call,

@@ -77,7 +77,7 @@ fn is_word(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_' || !c.is_ascii()
 }
 
-/// Never 0. A token without its end takes the rest, and the engine reports that.
+/// The next token's length, never 0. An unterminated token takes the rest, and the engine reports that.
 fn token_length(text: &str, dialect: Dialect) -> usize {
     let is_mysql = dialect == Dialect::Mysql;
     let through = |from: usize, end: &str| {

@@ -129,7 +129,7 @@ fn double_value(double: f64) -> Value {
     double.to_string().replace("inf", "Infinity").into()
 }
 
-/// Answers are written as text: a tree of JSON values would take a hundred times the room of their records.
+/// Answers are written as text: a tree of JSON values would take a hundred times the memory of their records.
 pub(crate) fn joined(items: impl Iterator<Item = String>) -> String {
     items.collect::<Vec<_>>().join(",")
 }

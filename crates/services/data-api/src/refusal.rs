@@ -60,7 +60,7 @@ impl Refusal {
         ))
     }
 
-    /// In AWS's words.
+    /// The error for an oversized result, with AWS's message.
     pub(crate) fn too_large() -> Refusal {
         Refusal::Unsupported(String::from(
             "Database returned more than the allowed response size limit",

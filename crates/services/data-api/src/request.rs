@@ -1,4 +1,4 @@
-//! The members of a request.
+//! Request parameters.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -10,7 +10,7 @@ use crate::refusal::Refusal;
 const BYTES_MAX: usize = 4 << 20;
 const SQL_CHARS_MAX: usize = 65_536;
 
-/// The members of all five operations.
+/// The request parameters of all five operations.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Request {

@@ -10,7 +10,7 @@ use crate::request::Parameter;
 
 /// A transaction is rolled back after this long without a call.
 pub(crate) const IDLE_S: u64 = 180;
-/// The engine does the same a little later, because the gateway's host may have lost its power.
+/// The engine's own idle transaction timeout. It is slightly longer, and covers a gateway whose host loses power.
 pub(crate) const ENGINE_IDLE_S: u64 = IDLE_S + 10;
 /// Drivers hold a whole row in memory. They read no more than this.
 pub(crate) const READ_BYTES_MAX: usize = 16 << 20;

@@ -18,7 +18,7 @@ use crate::model::{Checkpoint, Position};
 
 const API: &str = "dynamodbstreams";
 const BUSY_POLL: Duration = Duration::from_millis(40);
-/// AWS's rate.
+/// The polling interval of an idle shard, as at AWS.
 const IDLE_POLL: Duration = Duration::from_millis(250);
 const IDLE_AFTER: Duration = Duration::from_secs(60);
 const CHECKPOINT_EVERY: Duration = Duration::from_millis(250);
@@ -36,7 +36,7 @@ pub(crate) trait Sink: Sync {
     fn deliver(&self, shard: &str, records: Vec<Value>) -> impl Future<Output = ()> + Send;
 }
 
-/// The pause after this many failures in a row.
+/// The backoff after this many failures in a row.
 pub(crate) fn backoff(failures: u64) -> Duration {
     Duration::from_millis(50 << failures.min(7))
 }
@@ -157,7 +157,7 @@ impl<'a> Feed<'a> {
         self.state.borrow().shards.get(shard).cloned()
     }
 
-    /// Each with its parent.
+    /// The stream's shards, each with its parent.
     async fn shards(&self) -> Result<Vec<(String, String)>, ApiError> {
         let mut input = json!({ "StreamArn": self.stream_arn });
         let mut all = Vec::new();

@@ -35,9 +35,9 @@ pub enum LogTarget {
 /// One log that is exported.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogExport<L> {
-    /// Of its cursor.
+    /// The id of the export's cursor.
     pub id: String,
-    /// For its source.
+    /// Identifies the log to its source.
     pub log: L,
     /// Its receiver.
     pub target: LogTarget,
@@ -61,7 +61,7 @@ pub trait LogSource: Send + Sync + 'static {
     /// All that are exported.
     fn exports(&self, view: &View) -> Result<Vec<LogExport<Self::Log>>, CatalogError>;
 
-    /// An error is a sentence.
+    /// Reads a log's next entries. An error is a readable message.
     fn read(
         &self,
         log: &Self::Log,
@@ -69,7 +69,7 @@ pub trait LogSource: Send + Sync + 'static {
     ) -> impl Future<Output = Result<LogEntries, String>> + Send;
 }
 
-/// Id in the catalog: the export's.
+/// How far a log has been exported. Id in the catalog: the export's.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Cursor {
     after: (u64, u64),

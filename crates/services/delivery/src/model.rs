@@ -14,7 +14,7 @@ pub(crate) const METRICS: &str = "Quorate/Delivery";
 pub(crate) struct Mapping {
     pub(crate) stream_arn: String,
     pub(crate) function_arn: String,
-    /// Its creator's, for test mode's tables per key.
+    /// Its creator's access key, for test mode's tables per key.
     pub(crate) access_key: String,
     /// The time of its creation for `LATEST`, and none for `TRIM_HORIZON`.
     pub(crate) since: Option<UnixMillis>,
@@ -44,7 +44,7 @@ pub(crate) enum Position {
     End,
 }
 
-/// Id in the catalog: a mapping's UUID, or a Kinesis destination's source.
+/// A feed's position in each shard. Id in the catalog: a mapping's UUID, or a Kinesis destination's source.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Checkpoint {
     pub(crate) shards: BTreeMap<String, Position>,

@@ -44,7 +44,7 @@ pub struct Message {
 /// The events of one transaction: its revision, and their messages for one subscription.
 pub type Published = (Revision, Vec<Message>);
 
-/// The services' events, and the way to topics.
+/// The source of the services' events, and the client that publishes them to topics.
 pub trait Publisher: Send + Sync + 'static {
     /// The keys whose changes matter.
     fn inputs(&self) -> Vec<String>;
@@ -64,7 +64,7 @@ pub trait Publisher: Send + Sync + 'static {
     /// Whether this gateway has a receiver for a topic.
     fn reaches(&self, topic: &str) -> bool;
 
-    /// An error is a sentence.
+    /// Publishes a message to a topic. An error is a readable message.
     fn publish(
         &self,
         topic: &str,
@@ -72,7 +72,7 @@ pub trait Publisher: Send + Sync + 'static {
     ) -> impl Future<Output = Result<(), String>> + Send;
 }
 
-/// Id in the catalog: the subscription's.
+/// How far a subscription's events have been published. Id in the catalog: the subscription's.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Cursor {
     /// Kept here for the event that tells of a resource's deletion.
@@ -273,7 +273,7 @@ impl<P: Publisher> Sender<P> {
             }
         }
         *failures = 0;
-        // Also after the claim was taken, or a slow receiver would get this message for ever.
+        // Advance the cursor even if another gateway took the claim, or a slow receiver would get this message forever.
         let pass = |it: &mut Cursor| {
             it.claimed_by = None;
             std::mem::replace(&mut it.after, revision) < revision

@@ -20,7 +20,7 @@ pub struct DeliveryRegion {
     pub client: Client,
     /// Its metrics.
     pub recorder: Recorder,
-    /// Reads them from the tables' records.
+    /// Reads the Kinesis destinations from the tables' records.
     pub destinations: fn(&View) -> Result<Vec<KinesisDestination>, CatalogError>,
 }
 

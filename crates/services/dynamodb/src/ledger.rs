@@ -1,8 +1,8 @@
 //! Where transactions are decided: an internal table whose items are decisions and idempotency tokens.
 //!
-//! A decision is one item under the transaction's id, put once: whoever comes first, the coordinator with *commit* or
-//! a partition that has waited too long with *abort*, has decided. A *commit* stays until every partition has carried it
-//! out; an *abort* expires, long after the last moment at which its coordinator may still ask to commit.
+//! A decision is one item under the transaction's id, put once: whoever comes first, the coordinator with *commit* or a partition
+//! that has waited too long with *abort*, has decided. A *commit* stays until every partition has carried it out; an *abort*
+//! expires, long after its coordinator's deadline to commit.
 
 use std::collections::BTreeMap;
 
@@ -24,13 +24,13 @@ use crate::routing::Position;
 pub(crate) const TABLE: &str = ":ledger";
 /// Its partition key.
 pub(crate) const KEY: &str = "id";
-/// The second at which an item of the ledger is of no more use.
+/// The TTL attribute of the ledger's items, in Unix seconds.
 pub(crate) const EXPIRES: &str = "expires";
-/// What was decided: true for commit.
+/// The attribute with the decision: true for commit.
 const COMMIT: &str = "commit";
 /// A commit's stamp. Decisions of format 1 have none; no partition was tapped then.
 const STAMP: &str = "stamp";
-/// What a token was used for: the digest of the request's bytes.
+/// The attribute with the digest of the bytes of the request that used a token.
 const FINGERPRINT: &str = "fingerprint";
 /// The digest of the request's content. Records of older gateways have none.
 const CONTENT: &str = "content";
@@ -176,7 +176,7 @@ pub(crate) fn decide(txn: TxnId, decision: Decision, now_s: u64) -> WriteOp {
     }
 }
 
-/// What a decision's item says.
+/// Parses a decision from its ledger item.
 pub(crate) fn decided(item: &Item) -> Decision {
     if item.get(COMMIT) != Some(&AttributeValue::Bool(true)) {
         return Decision::Abort;
@@ -215,7 +215,7 @@ pub(crate) fn use_token(token: &RequestToken, now_s: u64) -> WriteOp {
     }
 }
 
-/// Whether an item of the ledger is of no more use.
+/// Whether a ledger item's TTL has passed.
 pub(crate) fn has_expired(item: &Item, now_s: u64) -> bool {
     match item.get(EXPIRES) {
         Some(AttributeValue::N(expires)) => *expires <= number(now_s),

@@ -32,7 +32,7 @@ pub(crate) enum Seed {
     Part(PartitionNumber, SeedPart),
 }
 
-/// How fresh a read must be.
+/// A read's consistency level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Freshness {
     /// Everything acknowledged before it, from the leader.
@@ -41,7 +41,7 @@ pub(crate) enum Freshness {
     Eventual,
 }
 
-/// A question to a replica.
+/// An RPC request to a replica.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Question {
     pub(crate) partition: PartitionNumber,
@@ -77,7 +77,7 @@ pub(crate) enum Op {
         decision: Decision,
         position: u64,
     },
-    /// At the ledger: what a transaction comes to, decided by whoever asks first.
+    /// At the ledger: decide a transaction's outcome. The first request wins.
     Decide {
         txn: TxnId,
         wanted: Decision,
@@ -89,7 +89,7 @@ pub(crate) enum Op {
         source: SourceId,
         entries: Vec<OutboxEntry>,
     },
-    /// How far the replica is.
+    /// Report the replica's progress and size.
     Measure,
     /// At the leader of a table's first partition: units of the table's throughput or of an index's.
     Draw {
@@ -97,19 +97,19 @@ pub(crate) enum Op {
         side: Side,
         draw: Draw,
     },
-    /// At the leader: that the global indexes have followed, or that they take too long.
+    /// At the leader: wait until the GSIs have caught up, with a timeout.
     Feed,
-    /// At the leader: something about the changes that taps read.
+    /// At the leader: a change capture request from a stream or a backup.
     Changes(ChangeOp),
     /// Writes that fill a table which is being created.
     Load(Vec<WriteOp>),
-    /// At the leader: a question from another region.
+    /// At the leader: a request from another region.
     Peer(MemberId, Box<Ask>),
     /// At the leader of a position: what other regions still lack.
     Standing(u64, Word),
     /// At the leader: the rows of a new global index, for the items from this row on. Only for nodes that take seeds.
     IndexRows(IndexNumber, Vec<u8>),
-    /// `Feed` with a longer wait. Only the mode for tests asks, whose nodes all run one version.
+    /// `Feed` with a longer wait. Only test mode sends it, where all nodes run one version.
     FeedWithin(std::time::Duration),
 }
 
@@ -198,21 +198,21 @@ pub(crate) enum Answer {
     /// The transaction's writes of this partition are checked and locked; what each will have done, and the lowest
     /// stamp that the partition allows.
     Prepared(Vec<WriteAnswer>, u64),
-    /// They are not: what is wrong with each of them, if anything is.
+    /// The prepare failed: each write's error, if it has one.
     NotPrepared(Vec<Option<NotWritten>>),
     /// The outcome of the transaction.
     Decided(Decision),
     /// Done.
     Done,
-    /// How far the replica is.
+    /// The replica's progress and size.
     Measured(Measured),
-    /// Units, or for how long there are none.
+    /// The capacity units granted, or the time to wait for some.
     Drawn(Drawn),
     /// The transaction is ended up to this position. A split may have given the rest to another partition.
     Finished(u64),
     Extent(Box<Extent>),
     Shard(ShardPage),
-    /// None when they are no longer stored.
+    /// A page of changes; none if they have been trimmed.
     Changes(Option<ChangePage>),
     /// Items, and the row at which the table goes on.
     Copied(Vec<Change>, Option<Vec<u8>>),
@@ -270,7 +270,7 @@ pub(crate) struct Measured {
     pub(crate) writes_per_s: u64,
 }
 
-/// The question to a node about all its replicas.
+/// The request for a node's status of all its replicas.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct Census;
 
@@ -287,10 +287,10 @@ pub(crate) struct Counted {
     pub(crate) backlogs: BTreeMap<MemberId, Backlog>,
 }
 
-/// Why a replica does not answer a question. Only after `Unknown` may it have been done.
+/// Why a replica did not complete a request. Only after `Unknown` may it have been executed.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Refusal {
-    /// Another replica leads, perhaps this one.
+    /// Another replica leads; the node is a hint.
     NotLeader(Option<NodeId>),
     /// The key is not in this partition's range (any more), or the replica is not on this node.
     Elsewhere,
@@ -318,7 +318,7 @@ pub(crate) struct Limit {
     pub(crate) burst_s: u64,
 }
 
-/// A gateway's question to the bucket.
+/// A gateway's request to a token bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Draw {
     /// The limit as the gateway's view of the catalog has it.
@@ -334,6 +334,6 @@ pub(crate) struct Draw {
 pub(crate) struct Drawn {
     /// Thousandths of units, `want` at most.
     pub(crate) granted: u64,
-    /// When nothing was granted: how long it makes no sense to ask again.
+    /// If nothing was granted: the time to wait before retrying.
     pub(crate) wait_ms: u64,
 }

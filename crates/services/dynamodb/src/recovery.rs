@@ -182,7 +182,7 @@ fn is_users(id: &str, table: &TableRecord) -> bool {
     id != ledger::TABLE && table.status != TableStatus::Deleting
 }
 
-/// The last moment that a backup restores.
+/// A backup's latest restorable time.
 fn last_moment(backup: &Backup) -> Option<UnixMillis> {
     let chain = &backup.chain;
     let moment = match (&backup.kind, backup.state) {
@@ -209,7 +209,7 @@ fn objects_of(backup: &Backup, earliest: UnixMillis) -> Objects {
     }
 }
 
-/// A backup that grows no more. A continuous one keeps its last moment, as when its table is deleted.
+/// A backup that grows no more. A continuous one keeps its latest restorable state, as when its table is deleted.
 fn closed(mut backup: Backup) -> Backup {
     backup.moment = last_moment(&backup);
     backup.state = backup

@@ -1,6 +1,6 @@
-//! What the tables and partitions of a region are like at the moment, for people and for metrics.
+//! The current status of a region's tables and partitions, for operators and for metrics.
 //!
-//! Owns the joining of what records say with what nodes answer: one question to each node, and only when somebody asks.
+//! Joins the catalog's records with the nodes' replies: one RPC per node, and only on demand.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -47,7 +47,7 @@ pub struct TableSurvey {
     pub outbox_entries: u64,
     /// Its partitions and those of its global indexes, by index and range.
     pub partitions: Vec<PartitionSurvey>,
-    /// What each other region of its global table lacks, as far as leaders have answered.
+    /// The replication backlog to each other region of its global table, from the leaders that replied.
     pub replication: BTreeMap<RegionName, Backlog>,
 }
 
@@ -72,9 +72,9 @@ pub struct PartitionSurvey {
     pub bytes: u64,
     /// Changes that have not reached global indexes.
     pub outbox_entries: u64,
-    /// Read units that its replicas were asked for in the last seconds, a second.
+    /// Recent read units per second, over all its replicas.
     pub reads_per_s: u64,
-    /// Write units that its leader was asked for in the last seconds, a second.
+    /// Recent write units per second at its leader.
     pub writes_per_s: u64,
     /// Its replicas.
     pub replicas: Vec<ReplicaSurvey>,
@@ -84,7 +84,7 @@ pub struct PartitionSurvey {
     pub moving: Option<MoveSurvey>,
 }
 
-/// A replica on its way.
+/// A replica move in progress.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct MoveSurvey {
     /// The node that it leaves.
@@ -106,13 +106,13 @@ pub struct ReplicaSurvey {
 }
 
 impl Surveyor {
-    /// Asks by this catalog's records.
+    /// Creates a surveyor for the tables in this catalog.
     #[must_use]
     pub fn new(catalog: Catalog, caller: Arc<Caller>) -> Surveyor {
         Surveyor { catalog, caller }
     }
 
-    /// Looks at all tables. A node that does not answer soon is left out.
+    /// Collects the status of all tables. A node that does not answer soon is left out.
     ///
     /// # Errors
     /// When the catalog cannot be read.
@@ -137,7 +137,7 @@ impl Surveyor {
             .collect())
     }
 
-    /// What the nodes that answer say of their replicas.
+    /// Fetches the replicas' status from the nodes that respond.
     async fn census(&self) -> Result<Replies, CatalogError> {
         let mut under_way = JoinSet::new();
         for stored in self.catalog.list::<NodeRecord>().await? {
@@ -166,7 +166,7 @@ impl Surveyor {
     }
 }
 
-/// What was answered about each partition, by node.
+/// The replies about each partition, by node.
 type Replies = HashMap<PartitionNumber, BTreeMap<NodeId, Counted>>;
 
 fn survey_table(
@@ -239,7 +239,7 @@ fn survey_partition(
     let leader = all
         .filter(|(_, counted)| counted.measured.leads)
         .max_by_key(|(_, counted)| counted.measured.applied);
-    // Without a leader, what most is known of is shown.
+    // Without a leader, show the most advanced replica.
     let best = leader.map(|(_, counted)| counted).or_else(|| {
         let known = record.replicas.iter().filter_map(reply);
         known.max_by_key(|counted| counted.measured.applied)

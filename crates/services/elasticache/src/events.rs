@@ -29,7 +29,7 @@ pub(crate) fn member_name(
     }
 }
 
-/// AWS's sentence about another member that leads.
+/// AWS's event message for a failover.
 pub(crate) fn failover(
     id: &str,
     cache: &Cache,
@@ -45,7 +45,7 @@ pub(crate) fn failover(
     )
 }
 
-/// Adds an event about a snapshot to a transaction: AWS tells those of the cache.
+/// Adds an event about a snapshot to a transaction: AWS reports it as the cache's event.
 pub(crate) fn tell_of_snapshot(
     txn: Txn,
     at: UnixMillis,

@@ -36,7 +36,8 @@ impl Record for Experiment {
     const VERSION: u32 = 1;
 }
 
-/// There while an experiment may hold faults; its gateway rewrites it to show that it lives. Id: the experiment's.
+/// A heartbeat record that exists while an experiment may hold faults; its gateway rewrites it to show that it lives. Id: the
+/// experiment's.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Pulse {
     pub(crate) beats: u64,

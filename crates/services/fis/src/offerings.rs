@@ -2,7 +2,7 @@
 
 use crate::world::Kind;
 
-/// What an action does.
+/// The effect of an action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Deed {
     AssertAlarms,

@@ -9,7 +9,7 @@ use quorate_wire::service::Service;
 
 use crate::world::World;
 
-/// What the services need of one region.
+/// The service's dependencies in one region.
 pub struct FisRegion {
     /// Its name.
     pub name: RegionName,

@@ -1,15 +1,15 @@
-//! From the looks at a resource to a finding, and from findings to a verdict. Pure.
+//! Derives a finding from the polls of a resource, and a verdict from findings. Pure.
 //!
-//! A finding says only what a look has shown. No experiment writes to a database, so none counts lost writes.
+//! A finding says only what a poll has shown. No experiment writes to a database, so none counts lost writes.
 
 use serde::{Deserialize, Serialize};
 
 use crate::world::Sight;
 
-/// A resource is back once it has looked whole for so long: a node's report may be a moment old.
+/// A resource has recovered once it has been healthy for this long: a node's report may be slightly stale.
 const STEADY_MS: u64 = 1_000;
 
-/// What became of one resource under one action.
+/// The observed effect of one action on one resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Finding {
     pub(crate) has_passed: bool,
@@ -21,14 +21,14 @@ pub(crate) struct Finding {
     pub(crate) text: String,
 }
 
-/// The looks at one resource, from the start of its fault. Times are milliseconds from that start.
+/// The polls of one resource, from the start of its fault. Times are milliseconds from that start.
 #[derive(Debug)]
 pub(crate) struct Watch {
     before: Sight,
     last: Sight,
     last_ms: u64,
     without_writes_ms: u64,
-    /// Time in which looks failed.
+    /// Time in which polls failed.
     blind_ms: u64,
     waiting_writes_max: u64,
     fault_ended_ms: Option<u64>,
@@ -49,7 +49,7 @@ impl Watch {
         }
     }
 
-    /// Takes a look in; none for one that failed. A look stands for the time since the one before.
+    /// Records a poll's result, which is none if it failed. A result covers the time since the previous poll.
     pub(crate) fn see(&mut self, now_ms: u64, sight: Option<Sight>) {
         let passed_ms = now_ms.saturating_sub(self.last_ms);
         self.last_ms = now_ms;
@@ -84,7 +84,7 @@ impl Watch {
         since.is_some_and(|since| self.last_ms - since >= STEADY_MS)
     }
 
-    /// What was seen of the resource `id`. With `must_fail_over`, it fails if its writer stayed.
+    /// The finding for the resource `id`. With `must_fail_over`, it fails if its writer stayed.
     pub(crate) fn finding(&self, id: &str, must_fail_over: bool) -> Finding {
         let from = &self.before.writer;
         let to = &self.last.writer;

@@ -1,4 +1,4 @@
-//! What experiments need and no API offers: lasting faults, and looks at a resource from inside.
+//! Capabilities that experiments need and no API offers: lasting faults, and a resource's internal state.
 
 use std::time::Duration;
 
@@ -56,7 +56,7 @@ pub struct Hold {
     pub duration: Duration,
 }
 
-/// One look at a resource.
+/// One observation of a resource.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Sight {
     /// Where it takes writes, as in `us-east-1a`; empty for a resource without one such place.
@@ -81,6 +81,6 @@ pub trait World: Send + Sync {
     /// Ends a hold. Does nothing for one that was never injected, or has ended.
     fn undo<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<(), Trouble>>;
 
-    /// Looks at a resource; none when it is gone.
+    /// Polls a resource's state; none when it is gone.
     fn poll<'a>(&'a self, kind: Kind, id: &'a str) -> Boxed<'a, Result<Option<Sight>, Trouble>>;
 }

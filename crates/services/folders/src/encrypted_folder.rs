@@ -1,6 +1,6 @@
-//! The seal of one member's folder.
+//! The encryption of one member's folder.
 //!
-//! Invariant: a driver reads its folder only after [`FolderSeal::unlock`]. A locked folder looks as if it had no data.
+//! Invariant: a driver reads its folder only after [`EncryptedFolder::unlock`]. A locked folder looks as if it had no data.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,17 +15,17 @@ use quorate_engines::fscrypt::{
 };
 use quorate_engines::{EngineError, make_open_dir};
 
-/// The subjects of nodes' warnings about folders begin so. A file of this name says that the event was written.
+/// The subject prefix of nodes' warnings about unencrypted folders. A file of this name says that the event was written.
 pub const UNENCRYPTED: &str = "unsealed";
-/// The way to a file system that encrypts.
+/// Advice on how to get a file system that supports encryption.
 pub const REMEDY: &str = "Keep the data folder on ext4 or F2FS with encryption turned on, as by `tune2fs -O encrypt DEVICE`.";
 /// The purpose of the secret that all folders' keys are derived from.
 const SECRET: &str = "folders";
 
-/// Why a folder was not sealed or opened.
+/// Why a folder was not encrypted or unlocked.
 #[derive(Debug, thiserror::Error)]
 pub enum EncryptionError {
-    /// The key is not to be had.
+    /// The key cannot be read from the catalog.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
     /// The file system.
@@ -33,7 +33,7 @@ pub enum EncryptionError {
     Folder(#[from] EngineError),
 }
 
-/// The seal of one folder, which need not exist.
+/// The encryption state of one folder, which need not exist.
 pub struct EncryptedFolder {
     catalog: Catalog,
     lease: Lease,
@@ -46,7 +46,7 @@ pub struct EncryptedFolder {
 }
 
 impl EncryptedFolder {
-    /// The seal of the folder `NODE/KIND/NAME`. Touches nothing.
+    /// The encryption state of the folder `NODE/KIND/NAME`. Touches nothing.
     #[must_use]
     pub fn new(catalog: &Catalog, lease: &Lease, node: &NodeId, folder: &Path) -> EncryptedFolder {
         let part = |up| {
@@ -67,7 +67,7 @@ impl EncryptedFolder {
         }
     }
 
-    /// Opens the folder if an earlier run has sealed it. True if this call did so.
+    /// Unlocks the folder if an earlier run has encrypted it. True if this call did so.
     ///
     /// # Errors
     /// Also if the catalog's key is not the folder's.
@@ -82,10 +82,10 @@ impl EncryptedFolder {
         Ok(is_locked)
     }
 
-    /// Gets the key, so that [`FolderSeal::make`] seals from here on.
+    /// Gets the key, so that [`EncryptedFolder::make`] encrypts from now on.
     ///
     /// # Errors
-    /// As the catalog.
+    /// The catalog's errors.
     pub async fn fetch_key(&mut self) -> Result<(), CatalogError> {
         if self.key.is_none() {
             let fresh = hex::encode(rand::random::<[u8; 32]>());
@@ -97,7 +97,7 @@ impl EncryptedFolder {
         Ok(())
     }
 
-    /// Makes an encrypted resource's folder, sealed if the host can. Call it before anything is written there.
+    /// Makes an encrypted resource's folder, encrypted if the host can. Call it before anything is written there.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -108,11 +108,11 @@ impl EncryptedFolder {
         encrypted.map(drop).map_err(self.failed())
     }
 
-    /// For each look at an encrypted resource: gets the key, and reports a folder that is not sealed. `event` turns a
+    /// Call it at each poll of an encrypted resource: gets the key, and reports a folder that is not encrypted. `event` turns a
     /// sentence into the resource's event.
     ///
     /// # Errors
-    /// As the catalog and the file system.
+    /// Errors of the catalog and of the file system.
     pub async fn keep(
         &mut self,
         resource: &str,
@@ -156,7 +156,7 @@ impl EncryptedFolder {
         format!("{UNENCRYPTED} {}", self.name)
     }
 
-    /// None while there is no folder.
+    /// The folder's encryption status; none while there is no folder.
     fn encryption(&self) -> Result<Option<FolderEncryption>, EngineError> {
         match encryption_of(&self.folder) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

@@ -1,4 +1,4 @@
-//! Seals the folders of members with keys from the catalog, and says where that is not possible.
+//! Encrypts the folders of members with keys from the catalog, and says where that is not possible.
 //!
 //! Must not know what a folder holds, nor any service's records.
 

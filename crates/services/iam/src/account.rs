@@ -1,4 +1,4 @@
-//! All entities at one moment, and the rights that follow from them.
+//! A snapshot of all IAM entities, and the permissions that follow from them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -96,7 +96,7 @@ impl Account {
         self.entities.remove(&entity.kind.key(&entity.name));
     }
 
-    /// A managed policy's default version. One that is gone denies everything, so that its loss widens nobody's rights.
+    /// A managed policy's default version. One that is gone denies everything, so that its loss widens nobody's permissions.
     pub(crate) fn managed(&self, arn: &str) -> Named {
         let version = self
             .by_arn(Kind::Policy, arn)

@@ -1,4 +1,4 @@
-//! Keys and their rights: IAM's entities and API, STS's sessions, and the gate that judges and records calls.
+//! Keys and their permissions: IAM's entities and API, STS's sessions, and the gate that authorizes and records calls.
 //!
 //! Must not know any other service's resources: each service names what its calls need (`docs/design/access.md`).
 

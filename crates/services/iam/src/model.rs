@@ -10,7 +10,7 @@ use quorate_control::Record;
 
 /// An administrator's key. Id in the catalog: the access key id.
 ///
-/// Older releases give all rights to each key of this table, so a limited key is never stored here.
+/// Older releases give all permissions to each key of this table, so a limited key is never stored here.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct AccessKeyRecord {
     /// The secret access key, as it is: signatures are computed from it.

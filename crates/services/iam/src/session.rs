@@ -89,7 +89,7 @@ impl Session {
         bool::from(is_signed).then_some((session, key))
     }
 
-    /// The rights of this session of a user or a role, by that entity's present policies.
+    /// The permissions of this session of a user or a role, by that entity's present policies.
     pub(crate) fn permissions(&self, account: &Account, entity: &Entity) -> Permissions {
         let mut entity = entity.clone();
         entity.tags.retain(|own, _| {

@@ -14,7 +14,7 @@ use crate::model::{Entity, Kind, generate_id};
 const PATH: &str = "/quorate-keys/";
 const ITEM_WRITES: &str = "dynamodb:BatchWriteItem dynamodb:ConditionCheckItem dynamodb:DeleteItem dynamodb:PartiQL* dynamodb:PutItem dynamodb:UpdateItem";
 
-/// The rights of a new key.
+/// The permissions of a new key.
 #[derive(Debug, Default)]
 pub struct Limits {
     /// It changes nothing.

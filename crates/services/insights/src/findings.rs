@@ -19,7 +19,7 @@ const IDLE_S_MIN: f64 = 5.0;
 /// Average active sessions below which an instance is not busy.
 const LOAD_MIN: f64 = 0.2;
 
-/// A DB instance's recent load, and its sessions at this moment.
+/// A DB instance's recent load, and its current sessions.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Overview {

@@ -1,4 +1,4 @@
-//! The history as any process reaches it. Writes and reads go to all voters and wait for a majority.
+//! The client of the load history. Writes and reads go to all voters and wait for a majority.
 
 use std::sync::Arc;
 use std::time::Duration;

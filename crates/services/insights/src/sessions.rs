@@ -1,4 +1,4 @@
-//! The sessions of a DB instance at this moment, asked of its node.
+//! A DB instance's current sessions, fetched from its node.
 
 use std::sync::Arc;
 use std::time::Duration;

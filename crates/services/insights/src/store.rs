@@ -11,7 +11,7 @@ use quorate_cipher::Cipher;
 use crate::load::{Load, Span};
 
 pub(crate) const HOUR_S: u64 = 3_600;
-/// A later format gets another ending, so that this release leaves its files alone.
+/// A later format gets another file extension, so that this release leaves its files alone.
 const ENDING: &str = ".v1";
 const CONTEXT: &[u8] = b"insights 1";
 /// Beyond this, the oldest hours of all instances go early.

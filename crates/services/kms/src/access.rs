@@ -1,4 +1,4 @@
-//! A key's policy and its grants, which are judged together as one policy.
+//! A key's policy and its grants, which are evaluated together as one policy.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};

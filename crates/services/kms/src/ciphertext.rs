@@ -1,9 +1,9 @@
-//! The form of a `CiphertextBlob`. Users store these, so every release must open it.
+//! The form of a `CiphertextBlob`. Users store these, so every release must decrypt it.
 //!
 //! ```text
 //! ["QKM" 1] [key id, 36] [generation of the material, 4] [sealed bytes]
 //! ```
-//! The sealing key is derived from the material and the encryption context, so another context opens nothing.
+//! The encryption key is derived from the material and the encryption context, so another context cannot decrypt.
 
 use std::collections::BTreeMap;
 
@@ -54,7 +54,7 @@ impl Ciphertext<'_> {
         })
     }
 
-    /// None if the bytes or the context differ from those of the encryption.
+    /// Decrypts the ciphertext. None if the bytes or the context differ from those of the encryption.
     pub(crate) fn open(
         &self,
         materials: &[Material],

@@ -1,6 +1,6 @@
 //! KMS: symmetric keys, their aliases, and whether their resources may be used (`docs/kms.md`).
 //!
-//! Owns keys and their states. Must not know which resources name a key, or how stored bytes are sealed.
+//! Owns keys and their states. Must not know which resources name a key, or how stored bytes are encrypted.
 
 mod access;
 mod api;

@@ -1,4 +1,4 @@
-//! Rights on a key, for KMS's own calls and for the services that use a key for their caller.
+//! Permissions on a key, for KMS's own calls and for the services that use a key for their caller.
 
 use quorate_control::{CatalogError, Stored, View};
 use quorate_wire::access::Need;
@@ -78,7 +78,7 @@ impl Via<'_> {
     /// The operations that a caller needs to put a resource under a key.
     pub const ATTACH: &'static [&'static str] = &["DescribeKey", "CreateGrant"];
 
-    /// The caller's needs on a key. A foreign or managed key has none.
+    /// The permissions that the caller needs on a key. A foreign or managed key needs none.
     ///
     /// # Errors
     /// When a record cannot be read.
@@ -99,7 +99,7 @@ impl Via<'_> {
         operations.iter().map(need).collect()
     }
 
-    /// The needs on the key of data that is restored, copied or replicated.
+    /// The permissions needed on the key of data that is restored, copied or replicated.
     ///
     /// # Errors
     /// When the catalog's records cannot be read.

@@ -1,4 +1,4 @@
-//! Another region, and questions to it. They travel as JSON, so that records in them may gain fields between releases.
+//! RPCs to another region. They travel as JSON, so that records in them may gain fields between releases.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use quorate_region::transport::Router;
 pub struct Neighbour {
     /// Its name.
     pub region: RegionName,
-    /// The ways to all neighbours.
+    /// The links to all neighbours.
     pub links: Arc<Links>,
 }
 
@@ -63,7 +63,7 @@ impl Neighbour {
     /// Calls a method that the region has passed to [`offer`].
     ///
     /// # Errors
-    /// After `Link` the question may have been acted on.
+    /// After `Link` the request may have been executed.
     pub async fn ask<A: DeserializeOwned>(
         &self,
         method: &'static str,
@@ -79,7 +79,7 @@ impl Neighbour {
     }
 }
 
-/// Answers a method for other regions.
+/// Registers an RPC handler for other regions.
 pub fn offer<Q, A, E, Fut>(
     links: &Arc<Links>,
     router: &mut Router,

@@ -21,7 +21,7 @@ use crate::running::Running;
 use crate::site::Site;
 
 const POLL_EVERY: Duration = Duration::from_millis(500);
-/// While transactions finish before a planned change, and all other clients wait.
+/// The polling interval while transactions finish before a planned change, and all other clients wait.
 const DRAIN_POLL_EVERY: Duration = Duration::from_millis(5);
 
 /// The proxies of one region.

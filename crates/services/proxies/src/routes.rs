@@ -13,7 +13,7 @@ const IDLE_SERVER_TIMEOUT: Duration = Duration::from_secs(300);
 /// A serverless cluster pauses only without connections.
 const IDLE_SERVERLESS_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// One proxy at one moment.
+/// A snapshot of one proxy's configuration.
 #[derive(Clone, PartialEq)]
 pub(crate) struct Setup {
     pub(crate) name: String,

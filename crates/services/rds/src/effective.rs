@@ -15,7 +15,7 @@ const RDS_PREFIX: &str = "rds.";
 /// Why there are no effective settings.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EffectiveError {
-    /// The class is not in the catalogue.
+    /// The class is not among the offerings.
     #[error("the instance class `{0}` is not known")]
     UnknownClass(String),
     /// A formula of the group has no value.
@@ -43,7 +43,7 @@ pub fn effective_parameters(
     effective_for(engine_version, &class, group)
 }
 
-/// The same for a class that need not be in the catalogue.
+/// The effective settings for a class that need not be among the offerings.
 pub(crate) fn effective_for(
     engine_version: &str,
     class: &InstanceClass,

@@ -1,4 +1,4 @@
-//! What gateways ask nodes about the log files of DB instances, whose engines write them there.
+//! RPCs with which gateways fetch DB instances' log files from their nodes.
 
 use serde::{Deserialize, Serialize};
 
@@ -57,7 +57,7 @@ pub struct LogMark {
     pub at: u64,
 }
 
-/// What a node answers.
+/// A node's reply to a log request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogAnswer {
     /// The files that are there.
@@ -86,7 +86,7 @@ pub struct LogFile {
     pub written: UnixMillis,
 }
 
-/// Who carries such questions to nodes.
+/// The client that sends log requests to nodes.
 pub trait NodeLogs: Send + Sync {
     /// The answer of a node, or why there is none.
     fn ask<'a>(

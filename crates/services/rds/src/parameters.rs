@@ -18,7 +18,7 @@ pub struct WantedParameters {
     pub settings: BTreeMap<String, String>,
     /// Whether connections without TLS are refused.
     pub force_ssl: bool,
-    /// Whether users may come in with tokens.
+    /// Whether users may log in with IAM tokens.
     pub token_logins: bool,
 }
 
@@ -79,7 +79,7 @@ impl WantedParameters {
             .insert(SHARED_BUFFERS.to_owned(), fitting.to_string());
     }
 
-    /// Tells one set from another.
+    /// A digest that identifies this set of parameters.
     pub fn digest(&self) -> String {
         let mut hash = Sha256::new();
         for (name, value) in &self.settings {
@@ -89,7 +89,7 @@ impl WantedParameters {
             hash.update([0]);
         }
         hash.update([u8::from(self.force_ssl)]);
-        // Records have the digests of those that have none.
+        // Hash this flag only if it is set, so that the digests in existing records stay valid.
         if self.token_logins {
             hash.update(b"tokens");
         }
@@ -154,8 +154,8 @@ impl ParametersApplied {
         }
     }
 
-    /// The state of an engine that has just started with the parameters of this digest. Failures stay listed until the next
-    /// look at the engine, so that their events are not repeated.
+    /// The state of an engine that has just started with the parameters of this digest. Failures stay listed until the next poll
+    /// of the engine, so that their events are not repeated.
     #[must_use]
     pub fn restarted(&self, digest: &str) -> ParametersApplied {
         ParametersApplied {

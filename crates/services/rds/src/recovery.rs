@@ -327,7 +327,7 @@ pub fn archived_log<P: Copy + Default + Ord>(
     chains.iter().filter_map(row).collect()
 }
 
-/// A snapshot that users can restore, with its object and its moment.
+/// A snapshot that users can restore, with its object and its point in time.
 fn usable(stored: &Stored<Snapshot>) -> Option<(&Stored<Snapshot>, &SnapshotObject, UnixMillis)> {
     let snapshot = &stored.record;
     let is_usable = snapshot.status == SnapshotStatus::Available && snapshot.replica.is_none();
@@ -371,7 +371,7 @@ fn keep_zone(topology: &mut Topology, zone: &ZoneName, now: UnixMillis) -> Optio
     Some(is_whole)
 }
 
-/// The restore that loses least, and its moment.
+/// The restore that loses the least data, and its point in time.
 fn latest(
     catalog: &Draft,
     resource_id: &str,

@@ -120,7 +120,7 @@ impl Withheld {
 struct Suspects {
     /// The values that the group sets, by name.
     settings: BTreeMap<String, String>,
-    /// Those that the engine's last words have named so far.
+    /// The parameters that the engine's error output has named so far.
     named: BTreeSet<String>,
     /// The sets that were left out already.
     tried: BTreeSet<BTreeSet<String>>,

@@ -19,7 +19,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(250);
 
 /// One kind of job.
 pub trait Jobs: Send + Sync + 'static {
-    /// Of its lease.
+    /// The name of the jobs' lease.
     const NAME: &'static str;
     /// A job whose key changes is started again.
     type Key: Ord + Clone + Send + Sync;
@@ -27,7 +27,7 @@ pub trait Jobs: Send + Sync + 'static {
     /// The jobs that should run.
     fn wanted(&self, view: &View) -> Result<BTreeSet<Self::Key>, CatalogError>;
 
-    /// It may be dropped at any moment, and is called again for as long as it is wanted.
+    /// Runs one job. It may be dropped at any time, and is called again for as long as it is wanted.
     fn run(&self, key: &Self::Key) -> impl Future<Output = Result<(), CatalogError>> + Send;
 }
 

@@ -41,7 +41,7 @@ pub(crate) struct State {
 
 pub(crate) struct Scripted {
     pub(crate) holds: &'static str,
-    /// Whether the request is carried out all the same: its answer is what gets lost.
+    /// Whether the request still executes, which simulates a lost response.
     pub(crate) is_done: bool,
     pub(crate) status: u16,
     pub(crate) code: &'static str,

@@ -17,10 +17,10 @@ pub(super) const CHUNK_BYTES: usize = 4 << 20;
 /// An older pack is not shared further. So damage to one reaches a week of snapshots at most.
 const SHARED_FOR_MS: u64 = 7 * 24 * 3_600_000;
 
-/// A data folder, by where its bytes lie.
+/// Maps the files of a data folder to chunks in packs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
-    /// By their relative paths.
+    /// The folders' relative paths.
     pub(super) folders: Vec<String>,
     pub(super) files: Vec<FileEntry>,
     pub(super) chunks: Vec<Chunk>,
@@ -40,7 +40,7 @@ pub(super) struct FileEntry {
 pub(super) struct Chunk {
     pub(super) sum: [u8; 32],
     pub(super) bytes: u64,
-    /// An index of `packs`, and the place in that pack.
+    /// An index of `packs`, and the offset in that pack.
     pub(super) pack: usize,
     pub(super) at: u64,
     pub(super) stored_bytes: u64,
@@ -49,9 +49,9 @@ pub(super) struct Chunk {
 /// One object of the archive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pack {
-    /// Its name there.
+    /// The object's name in the archive.
     pub name: String,
-    /// Its size there.
+    /// The object's size in the archive.
     pub bytes: u64,
     /// When its snapshot was begun.
     pub made_at: UnixMillis,
@@ -64,7 +64,7 @@ impl Manifest {
         &self.packs
     }
 
-    /// Has it name its packs below a folder, which ends in `/`.
+    /// Moves the manifest's pack names below a folder, which ends in `/`.
     pub fn move_below(&mut self, folder: &str) {
         self.packs
             .iter_mut()

@@ -67,7 +67,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
         })
     }
 
-    /// Stores nothing again that lies in some of an earlier snapshot's packs.
+    /// Deduplicates chunks against the selected packs of an earlier snapshot.
     pub fn share(&mut self, earlier: Manifest, is_shared: impl Fn(&Pack) -> bool) {
         let chunks = earlier.chunks.into_iter();
         let chunks = chunks.filter(|chunk| is_shared(&earlier.packs[chunk.pack]));
@@ -80,7 +80,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
     /// Adds all that lies below a folder.
     ///
     /// # Errors
-    /// Those of the files and of `store`; also for what is neither file nor folder.
+    /// Errors of file I/O and of `store`, or an entry that is neither file nor folder.
     pub fn add_tree(&mut self, top: &Path) -> io::Result<()> {
         let mut waiting = vec![PathBuf::new()];
         while let Some(folder) = waiting.pop() {
@@ -106,7 +106,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
         Ok(())
     }
 
-    /// Adds what a tar holds, or several behind each other, and reads it to its end.
+    /// Adds the entries of a tar stream, or of several concatenated ones, and reads to the end.
     ///
     /// # Errors
     /// As [`Packer::add_tree`].
@@ -130,10 +130,10 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
         self.manifest.is_unprepared = true;
     }
 
-    /// Stores the last pack, and tells what the snapshot consists of.
+    /// Stores the last pack, and returns the snapshot's manifest.
     ///
     /// # Errors
-    /// Those of `store`.
+    /// Errors of `store`.
     pub fn finish(mut self) -> io::Result<Manifest> {
         self.close_pack()?;
         self.manifest.folders.retain(|folder| !folder.is_empty());

@@ -1,4 +1,4 @@
-//! Folders that go into small packs, and come back.
+//! Round trips of folders through small packs.
 
 use std::collections::BTreeMap;
 use std::fs;

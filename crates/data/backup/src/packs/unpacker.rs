@@ -24,7 +24,7 @@ struct Place {
 pub struct Unpacker {
     manifest: Manifest,
     folder: PathBuf,
-    /// For each pack where its chunks go, by chunks.
+    /// For each pack, the destinations of its chunks, ordered by chunk.
     places: Vec<Vec<Place>>,
 }
 
@@ -32,7 +32,7 @@ impl Unpacker {
     /// Makes the folders and empty files below `folder`, for their owner alone.
     ///
     /// # Errors
-    /// Those of the files.
+    /// File I/O errors.
     pub fn begin(manifest: Manifest, folder: &Path) -> io::Result<Unpacker> {
         let make = |path: &Path| DirBuilder::new().recursive(true).mode(0o700).create(path);
         for path in &manifest.folders {
@@ -67,10 +67,10 @@ impl Unpacker {
         &self.manifest
     }
 
-    /// Writes what one of the manifest's packs holds.
+    /// Writes the chunks of one of the manifest's packs into their files.
     ///
     /// # Errors
-    /// Those of the files; [`io::ErrorKind::InvalidData`] when a chunk is not what was stored.
+    /// File I/O errors; [`io::ErrorKind::InvalidData`] when a chunk is not what was stored.
     pub fn lay_down(&self, pack: usize, content: &[u8]) -> io::Result<()> {
         let mut decompressor = zstd::bulk::Decompressor::new()?;
         let mut bytes = Vec::with_capacity(CHUNK_BYTES);

@@ -1,4 +1,4 @@
-//! Bases, moments and retention by tables.
+//! Table-driven tests of base backups, restorable times and retention.
 
 use super::*;
 

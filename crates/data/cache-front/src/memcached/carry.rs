@@ -1,4 +1,4 @@
-//! Carries one client of a configuration endpoint.
+//! Relays one client of a configuration endpoint.
 
 use std::collections::VecDeque;
 use std::io;
@@ -14,7 +14,7 @@ use crate::meter::Meter;
 
 /// Bytes that one read takes at most.
 const READ_BYTES: usize = 16 << 10;
-/// Questions that may wait for their answer: the client is not read on meanwhile, and ends when it never reads.
+/// Maximum pending requests. Above it, reading from the client pauses, and a client that never reads is disconnected.
 const ASKED_MAX: usize = 1_024;
 
 /// Copies both ways until both directions have ended. `counts` are the bytes to the node and to the client.
@@ -66,7 +66,7 @@ async fn ask(
         }
         requests.take(&read[..length], &mut out, &mut new);
         {
-            // Before it is sent: the answer may come at once.
+            // Queue the request before sending it: the reply may come at once.
             let mut asked = asked.lock().expect("no holder of the lock panics");
             asked.extend(new.drain(..));
             if asked.len() > ASKED_MAX {

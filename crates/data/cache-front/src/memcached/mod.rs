@@ -1,13 +1,13 @@
-//! Memcached's configuration endpoint: plain memcached, but for the questions about the cluster's nodes.
+//! Memcached's configuration endpoint: plain memcached, plus auto discovery.
 //!
 //! ```text
 //!  client ── get a ── config get cluster ── get b ──►  node: get a · mn · get b
 //!  client ◄─ VALUE a ── CONFIG cluster … ── VALUE b ── node: VALUE a · MN · VALUE b
 //! ```
 //!
-//! A question is answered in its place among the others: the node is sent memcached's meta no-op instead, and the node's
-//! answer to that is replaced. Binary protocol and TLS pass as they are. Source of the answers' form: AWS, "Adding auto
-//! discovery to your client library".
+//! A discovery request is answered in pipeline order: the node is sent memcached's meta no-op instead, and the node's answer to
+//! that is replaced. Binary protocol and TLS pass as they are. Source of the answers' form: AWS, "Adding auto discovery to your
+//! client library".
 
 mod carry;
 mod replies;
@@ -16,7 +16,7 @@ mod requests;
 pub use carry::carry;
 pub(crate) use carry::carry_metered;
 
-/// The nodes of a cluster, as its endpoints tell them.
+/// The nodes of a cluster, as its endpoints report them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Nodes {
     /// Rises with each change of the nodes.

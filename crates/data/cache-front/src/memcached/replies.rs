@@ -1,4 +1,4 @@
-//! What a node answers: lines, and after some of them blocks of data. Pure.
+//! Parser of memcached's replies: lines, some followed by data blocks. Pure.
 
 use std::collections::VecDeque;
 
@@ -6,25 +6,25 @@ use super::Nodes;
 use super::requests::{PendingQuery, number, words};
 use crate::meter::ECPU_BYTES;
 
-/// The longest line of an answer that has to be known; what is longer passes as it is.
+/// The longest reply line that is parsed. Longer lines pass through unchanged.
 const LINE_BYTES_MAX: usize = 512;
 
-/// Reads a node's bytes as they come.
+/// Incremental parser of memcached's replies.
 #[derive(Debug, Default)]
 pub(super) struct Replies {
-    /// What there is of the line, held back while it may be one that is replaced.
+    /// The partial line, buffered while it may still need replacing.
     line: Vec<u8>,
     /// The line is longer than any that matters: it passes.
     passing: bool,
     /// Bytes left of a block of data.
     data: u64,
     opaque: bool,
-    /// Bytes of values beyond the one ECPU that each was asked for with.
+    /// Bytes of values beyond the one ECPU that each was charged at request time.
     pub(super) unpaid_bytes: u64,
 }
 
 impl Replies {
-    /// Takes bytes; puts what the client is sent into `out`. The answers to what was `asked` are taken out of it in turn.
+    /// Consumes reply bytes, and writes the client's bytes to `out`. Pops an entry from `asked` for each matching reply.
     pub(super) fn take(
         &mut self,
         mut bytes: &[u8],

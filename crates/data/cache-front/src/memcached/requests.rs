@@ -1,8 +1,8 @@
-//! What a client sends: lines, and after some of them blocks of data. Pure.
+//! Parser of memcached requests: lines, some followed by data blocks. Pure.
 
 use crate::meter::{Cost, ECPU_BYTES};
 
-/// A longer line is none of ours: everything passes unread from there on.
+/// After a longer line, the rest of the connection passes through unparsed.
 const LINE_BYTES_MAX: usize = 64 << 10;
 /// The commands of a serverless cache that take one key at most.
 const DATA_COMMANDS: &str =
@@ -10,7 +10,7 @@ const DATA_COMMANDS: &str =
 /// The meta no-op, which memcached answers with `MN`.
 pub(super) const NO_OP: &[u8] = b"mn\r\n";
 
-/// A question whose answer is looked for among the replies.
+/// A pending request whose reply the front must recognize.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum PendingQuery {
     /// The client's own no-op.
@@ -27,11 +27,11 @@ enum State {
     Line(Vec<u8>),
     /// In a block of data: so many bytes are left.
     Data(u64),
-    /// Nothing is read any more.
+    /// The rest of the connection passes through unparsed.
     Opaque,
 }
 
-/// Reads a client's bytes as they come.
+/// Incremental parser of a client's requests.
 #[derive(Debug)]
 pub(super) struct Requests {
     state: State,
@@ -128,7 +128,7 @@ impl Requests {
     }
 }
 
-/// Passes a whole line on, or what stands for it.
+/// Forwards a complete line, or its replacement.
 fn end_of_line(line: &[u8], out: &mut Vec<u8>, asked: &mut Vec<PendingQuery>) -> State {
     let words: Vec<&[u8]> = words(line).collect();
     let question = match words[..] {
@@ -165,7 +165,7 @@ pub(super) fn words(line: &[u8]) -> impl Iterator<Item = &[u8]> {
     line.split(space).filter(|word| !word.is_empty())
 }
 
-/// A size. Nobody keeps blocks of more than a gibibyte: that is no size.
+/// Parses a block size. Values above 1 GiB are invalid.
 pub(super) fn number(word: &[u8]) -> Option<u64> {
     let text = std::str::from_utf8(word).ok()?;
     text.parse().ok().filter(|size| *size <= 1 << 30)

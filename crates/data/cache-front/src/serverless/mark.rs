@@ -23,7 +23,7 @@ pub(super) enum Answer {
     TooManyArguments,
     /// The primary serves the mark's slot.
     Moved,
-    /// The mark's number.
+    /// Replies with the number that the mark carries.
     Number,
     Ok,
     Hello,
@@ -58,7 +58,7 @@ impl Mark {
         Mark::parse(line.strip_prefix(b"-ERR unknown command 'front:")?)
     }
 
-    /// A command without effect that goes before the marked one. `HELLO` needs neither a login nor rights.
+    /// A command without effect that goes before the marked one. `HELLO` needs neither a login nor permissions.
     pub(super) fn prefix(self) -> Vec<u8> {
         encode(&[b"HELLO", b"2", self.name().as_bytes()])
     }

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! A mark travels through the engine, which quotes it in an error. So the front need not pair replies with requests, which
-//! subscriptions and `CLIENT REPLY` make hard. The engine still checks the login and the rights of the marked command.
+//! subscriptions and `CLIENT REPLY` make hard. The engine still checks the login and the permissions of the marked command.
 
 mod mark;
 mod replies;

@@ -10,7 +10,7 @@ const HELD_BYTES_MAX: usize = 1 << 20;
 const HEAD_BYTES_MAX: usize = 128;
 const NO_CLUSTER: &[u8] = b"-ERR This instance has cluster support disabled";
 
-/// Reads an engine's bytes as they come.
+/// Incremental parser of the engine's replies.
 #[derive(Debug, Default)]
 pub(crate) struct Replies {
     /// The beginning of the present line.

@@ -63,7 +63,7 @@ pub(crate) enum Peer {
     Broken,
 }
 
-/// Reads a client's bytes as they come.
+/// Incremental parser that meters and filters a serverless cache's requests.
 #[derive(Debug, Default)]
 pub(crate) struct Screen {
     held: Vec<u8>,
@@ -74,7 +74,7 @@ pub(crate) struct Screen {
     prepaid: u64,
     cost: Cost,
     peer: Peer,
-    /// The engine would queue a prefix.
+    /// Inside a transaction, where the engine would queue an injected prefix command.
     in_transaction: bool,
     /// `CLIENT REPLY SKIP` would apply to a prefix.
     skips_reply: bool,
@@ -116,7 +116,7 @@ impl Screen {
         std::mem::take(&mut self.cost)
     }
 
-    /// Returns how many bytes it has dealt with.
+    /// Returns the number of bytes consumed.
     fn step(
         &mut self,
         all: &[u8],
@@ -257,7 +257,7 @@ fn rewrite(words: &[&[u8]]) -> Option<Mark> {
     Some(Mark(answer, 0))
 }
 
-/// Compares in a time that does not depend on where the two differ.
+/// Constant-time comparison.
 fn is_same(given: &[u8], secret: &[u8]) -> bool {
     let differences = given
         .iter()

@@ -210,7 +210,7 @@ impl Values {
             return Err(Fault::Item(BAD));
         }
         let members = self.sequence("]", |from| match from.peek()? {
-            // Sets take no level, so one within another would have no bound.
+            // Sets do not count towards the nesting depth, so nested sets would recurse without limit.
             Some(b'$' | b'\'') if !from.0.rest()?.starts_with(b"'''") => Err(Fault::Item(BAD)),
             _ => member(from.value(1)?).ok_or(Fault::Item(BAD)),
         })?;
@@ -247,7 +247,7 @@ impl Values {
             .ok_or(Fault::Item("A blob is not base64"))
     }
 
-    /// The string that comes next, if one does. Long ones that follow each other are one.
+    /// Parses the next string, if there is one. Adjacent long strings are concatenated.
     fn string(&mut self) -> Result<Option<String>, Fault> {
         if self.take("\"")? {
             return self.quoted("\"").map(Some);

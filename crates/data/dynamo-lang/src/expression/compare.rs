@@ -1,4 +1,4 @@
-//! What comparisons and functions say of two values.
+//! Comparison operators and functions on attribute values.
 //!
 //! Owns order, containment, prefixes and sizes. Must not know where the values come from.
 
@@ -46,7 +46,7 @@ pub(crate) fn contains(value: &AttributeValue, part: &AttributeValue) -> bool {
     }
 }
 
-/// What `size` says; `None` for types without a size. Strings are measured as Java does: in UTF-16 units.
+/// The result of `size`; `None` for types without a size. Strings are measured as Java does: in UTF-16 units.
 pub(crate) fn size(value: &AttributeValue) -> Option<AttributeValue> {
     let size = match value {
         AttributeValue::S(text) => text.encode_utf16().count(),

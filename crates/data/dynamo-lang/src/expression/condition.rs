@@ -1,7 +1,7 @@
-//! Conditions: what they are when parsed, and what they say of an item.
+//! Parsed conditions, and their evaluation against an item.
 //!
-//! Owns evaluation. A condition is a list of steps for a stack of truths, so no depth of nesting costs stack, neither
-//! here nor when it is sent. Must not know of text or placeholders.
+//! Owns evaluation. A condition is a postfix program over a stack of Booleans, so no depth of nesting costs stack, neither here
+//! nor when it is serialized. Must not know of text or placeholders.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -34,18 +34,18 @@ impl From<ConditionKind> for ExpressionKind {
     }
 }
 
-/// What is compared.
+/// An operand of a comparison.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Operand {
-    /// What the item has there.
+    /// The item's value at this path.
     Path(Path),
-    /// The condition's value with this number.
+    /// A constant, by its index in the condition's values.
     Value(usize),
-    /// The size of what the item has there.
+    /// The size of the item's value at this path.
     Size(Path),
 }
 
-/// A question about an item.
+/// A predicate on an item.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Test {
     /// `a = b`.
@@ -69,17 +69,17 @@ pub(crate) enum Test {
 /// A step of evaluation.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Step {
-    /// Adds the test's answer to the stack.
+    /// Pushes the predicate's result.
     Test(Test),
-    /// Negates the last answer.
+    /// Negates the top result.
     Not,
-    /// Makes one of the last two answers.
+    /// Replaces the top two results with their conjunction.
     And,
-    /// Makes one of the last two answers.
+    /// Replaces the top two results with their disjunction.
     Or,
 }
 
-/// A condition, ready to be asked of any item.
+/// A parsed condition, ready to evaluate against any item.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Condition {
     pub(crate) steps: Vec<Step>,
@@ -118,25 +118,25 @@ impl Condition {
         answers.pop().unwrap_or(true)
     }
 
-    /// Whether it asks nothing, and so holds for every item.
+    /// Whether the condition is empty, and so holds for every item.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.steps.is_empty()
     }
 
-    /// This condition, for an item that has the attribute.
+    /// This condition AND the attribute exists.
     #[must_use]
     pub fn and_exists(self, attribute: &str) -> Condition {
         self.joined(Test::Exists(Path::top(attribute)), Step::And)
     }
 
-    /// This condition, for an item that has not the attribute.
+    /// This condition AND the attribute does not exist.
     #[must_use]
     pub fn and_missing(self, attribute: &str) -> Condition {
         self.joined(Test::Missing(Path::top(attribute)), Step::And)
     }
 
-    /// Holds also for an item that has not the attribute.
+    /// This condition OR the attribute does not exist.
     #[must_use]
     pub fn or_missing(self, attribute: &str) -> Condition {
         if self.is_empty() {
@@ -154,7 +154,7 @@ impl Condition {
         self
     }
 
-    /// Every path that it looks at, as often as it does.
+    /// Every path that the condition reads, including duplicates.
     pub fn attributes(&self) -> impl Iterator<Item = &Path> {
         let mut paths = Vec::new();
         for step in &self.steps {
@@ -165,8 +165,7 @@ impl Condition {
         paths.into_iter()
     }
 
-    /// Refuses a query's filter that looks at an attribute of the key. `parameter` is "Filter Expression" or
-    /// "QueryFilter".
+    /// Refuses a query's filter that refers to an attribute of the key. `parameter` is "Filter Expression" or "QueryFilter".
     ///
     /// # Errors
     /// "… can only contain non-primary key attributes: Primary key attribute: …".
@@ -231,7 +230,7 @@ fn both(
     }
 }
 
-/// What is missing equals nothing, so it is different from everything; and it has no order.
+/// A missing value is unequal to everything, and has no order.
 fn compare(
     comparator: Comparator,
     a: Option<Cow<'_, AttributeValue>>,

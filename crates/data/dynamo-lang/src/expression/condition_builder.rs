@@ -1,7 +1,7 @@
-//! Conditions put together test by test, each one's operands checked.
+//! Builds conditions one predicate at a time, and validates their operands.
 //!
-//! Owns what AWS says of operands, which finds what is wrong with constants even if no item is ever looked at. Both
-//! expressions and PartiQL are built with it. Must not know of text.
+//! Owns AWS's operand validation, which rejects invalid constants before any item is read. Both expressions and PartiQL are built
+//! with it. Must not know of text.
 
 use super::compare::{is_ordered, order, size};
 use super::condition::{Condition, Operand, Step, Test};
@@ -12,12 +12,12 @@ use crate::{AttributeValue, Path};
 
 /// How many operands IN may have.
 const IN_OPERANDS_MAX: usize = 100;
-/// What AWS calls the type of a path, which has none before an item is looked at.
+/// AWS's type name for a path, whose type is unknown until an item is read.
 const ANY_TYPE: &str = "{S,SS,N,NS,B,BS,BOOL,NULL,L,M,HD,DOUBLE,FLOAT,HDS,FS,DOUBLESET,DICT,DECIMAL,INT,DECIMALSET,INTSET}";
 /// The types that `attribute_type` knows, in AWS's order.
 const TYPE_NAMES: [&str; 10] = ["B", "NULL", "SS", "BOOL", "L", "BS", "N", "NS", "S", "M"];
 
-/// A condition in the making.
+/// Builder of a condition.
 #[derive(Debug, Default)]
 pub(crate) struct ConditionBuilder<'a> {
     /// The values that its operands name.
@@ -34,17 +34,17 @@ impl ConditionBuilder<'_> {
         }
     }
 
-    /// Adds a step that joins or negates what stands before it.
+    /// Adds a step that joins or negates the preceding results.
     pub(crate) fn join(&mut self, step: Step) {
         self.steps.push(step);
     }
 
-    /// Adds a test without looking at it.
+    /// Adds a predicate without validating it.
     pub(crate) fn test(&mut self, test: Test) {
         self.steps.push(Step::Test(test));
     }
 
-    /// The type, as far as the expression itself tells it.
+    /// The operand's type, if it is statically known.
     fn static_type(&self, operand: &Operand) -> Option<&'static str> {
         match operand {
             Operand::Path(_) => None,
@@ -94,7 +94,7 @@ impl ConditionBuilder<'_> {
         Ok(())
     }
 
-    /// A function that is true or false; its name is known and the number of its operands right.
+    /// Adds a call of a Boolean function. Its name and operand count are already validated.
     pub(crate) fn function(
         &mut self,
         name: &str,
@@ -201,19 +201,19 @@ fn required_path(function: &str, operand: Operand) -> Result<Path, String> {
     }
 }
 
-/// That `function` was given something that is no path.
+/// The error message for an argument of `function` that is not a path.
 pub(crate) fn path_required(function: &str) -> String {
     format!("Operator or function requires a document path; operator or function: {function}")
 }
 
-/// That `operator` was given a constant of a type it does not take.
+/// The error message for a constant whose type `operator` does not accept.
 pub(crate) fn type_error(operator: &str, found: &str) -> String {
     format!(
         "Incorrect operand type for operator or function; operator or function: {operator}, operand type: {found}"
     )
 }
 
-/// Refuses bounds between which nothing can be.
+/// Rejects BETWEEN bounds that no value can satisfy.
 fn check_bounds(low: &AttributeValue, high: &AttributeValue) -> Result<(), String> {
     let wrong = match order(low, high) {
         Some(ordering) if ordering.is_le() => return Ok(()),

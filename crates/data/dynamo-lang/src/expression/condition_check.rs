@@ -50,7 +50,7 @@ pub(crate) fn check(
 struct Checker<'a> {
     parser: &'a Parser<'a>,
     builder: ConditionBuilder<'a>,
-    /// What each node is as an operand; nodes that are none, and those already used, are `None`.
+    /// Each node's operand. `None` for nodes that are not operands, or are already consumed.
     operands: Vec<Option<Operand>>,
 }
 
@@ -92,7 +92,7 @@ impl<'a> Checker<'a> {
             Node::Not(_) => self.builder.join(Step::Not),
             Node::And(..) => self.builder.join(Step::And),
             Node::Or(..) => self.builder.join(Step::Or),
-            // The grammar of conditions has none.
+            // The grammar of conditions has no arithmetic.
             Node::Arithmetic(..) => {}
         }
         Ok(None)

@@ -13,7 +13,7 @@ use super::placeholders::Placeholders;
 use super::tree::{Comparator, Node, NodeId};
 use crate::{AttributeValue, Path, ValidationError};
 
-/// What the last sort attribute must be.
+/// The condition on the last sort key attribute.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum SortCondition {
     /// `=`.
@@ -128,7 +128,7 @@ type BoundRanges = (
     Option<(String, SortCondition)>,
 );
 
-/// Only the last attribute with a condition may have another one than equality, and none before it may have none.
+/// Conditions must cover a prefix of the sort key attributes, and only the last may be other than equality.
 fn bind_ranges(
     mut ranges: Vec<(&String, Option<SortCondition>)>,
 ) -> Result<BoundRanges, ValidationError> {

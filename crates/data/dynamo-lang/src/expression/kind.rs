@@ -39,7 +39,7 @@ impl ExpressionKind {
         ValidationError::new(format!("Invalid {}: {}", self.name(), what.as_ref()))
     }
 
-    /// Refuses empty and overlong texts. Only conditions and filters are told how long theirs was (observed on AWS).
+    /// Refuses empty and overlong texts. Only the errors for conditions and filters include the length (observed on AWS).
     pub(crate) fn check_size(self, text: &str) -> Result<(), ValidationError> {
         if text.is_empty() {
             return Err(self.error("The expression can not be empty;"));

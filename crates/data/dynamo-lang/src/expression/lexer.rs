@@ -3,10 +3,10 @@
 //! Owns which characters make a name, a placeholder or an operator, and what a syntax error says. Must not know the
 //! grammar.
 
-/// What kind of token it is.
+/// The kind of a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TokenKind {
-    /// A name as it stands.
+    /// A bare name.
     Name,
     /// `#name`.
     NamePlaceholder,
@@ -92,7 +92,7 @@ const KEYWORDS: [(&str, Keyword); 9] = [
     ("DELETE", Keyword::Delete),
 ];
 
-/// Longer symbols stand before the ones that begin them.
+/// Longer symbols come before their prefixes.
 const SYMBOLS: [(&str, Symbol); 14] = [
     ("<>", Symbol::NotEqual),
     ("<=", Symbol::LessEqual),
@@ -113,7 +113,7 @@ const SYMBOLS: [(&str, Symbol); 14] = [
 /// A token and the bytes it covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Token {
-    /// What it is.
+    /// The token's kind.
     pub(crate) kind: TokenKind,
     /// Its first byte.
     pub(crate) start: usize,
@@ -129,7 +129,7 @@ pub(crate) struct Tokens<'a> {
 }
 
 impl<'a> Tokens<'a> {
-    /// Splits `text`; every text has tokens.
+    /// Tokenizes `text`. Never fails.
     pub(crate) fn of(text: &'a str) -> Tokens<'a> {
         let mut tokens = Vec::new();
         let mut at = 0;
@@ -166,7 +166,7 @@ impl<'a> Tokens<'a> {
         &self.text[token.start..token.end]
     }
 
-    /// What AWS says of a token that cannot stand there: it, and the text from the token before it to the one after.
+    /// AWS's message for an unexpected token. It quotes the token, and the text from the previous token to the next.
     pub(crate) fn syntax_error(&self, index: usize) -> String {
         let index = index.min(self.tokens.len() - 1);
         let token = match self.tokens[index].kind {

@@ -6,7 +6,7 @@
 use super::lexer::{Keyword, Symbol, TokenKind, Tokens};
 use super::tree::{Arithmetic, Comparator, Node, NodeId, RawStep, Tree};
 
-/// What has begun and waits for its last part.
+/// An open construct on the parser's stack, waiting for its last operand.
 #[derive(Debug)]
 enum Frame {
     /// `(`; whether only an operand may stand in it.
@@ -31,14 +31,14 @@ enum Frame {
     Or(NodeId),
 }
 
-/// What the whole text, or the part of it, has to be.
+/// The grammar production being parsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Goal {
     Condition,
     SetValue,
 }
 
-/// Reads one text.
+/// The parser of one expression.
 #[derive(Debug)]
 pub(crate) struct Parser<'a> {
     /// The text's tokens.
@@ -58,25 +58,25 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// The kind of the token to come.
+    /// The kind of the next token.
     pub(crate) fn peek(&self) -> TokenKind {
         self.tokens.get(self.at).kind
     }
 
-    /// Takes the token to come, whatever it is.
+    /// Consumes the next token.
     pub(crate) fn advance(&mut self) -> usize {
         self.at += 1;
         self.at - 1
     }
 
-    /// Takes the symbol if it comes.
+    /// Consumes the symbol if it is next.
     pub(crate) fn take(&mut self, symbol: Symbol) -> bool {
         let found = self.peek() == TokenKind::Symbol(symbol);
         self.at += usize::from(found);
         found
     }
 
-    /// Takes the symbol, or says what stands there.
+    /// Consumes the symbol, or returns a syntax error.
     pub(crate) fn expect(&mut self, symbol: Symbol) -> Result<(), String> {
         if self.take(symbol) {
             Ok(())
@@ -85,7 +85,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Takes the end of the text.
+    /// Requires the end of the text.
     pub(crate) fn expect_end(&self) -> Result<(), String> {
         if self.peek() == TokenKind::End {
             Ok(())
@@ -94,7 +94,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// That the token to come cannot stand there.
+    /// The syntax error for the next token.
     pub(crate) fn syntax_error(&self) -> String {
         self.tokens.syntax_error(self.at)
     }
@@ -134,14 +134,14 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// A whole text that is a condition.
+    /// Parses the entire text as a condition.
     pub(crate) fn condition(&mut self) -> Result<NodeId, String> {
         let root = self.parse(Goal::Condition)?;
         self.expect_end()?;
         Ok(root)
     }
 
-    /// What SET assigns: an operand, or the sum or difference of two; the latter may stand in parentheses.
+    /// Parses the right side of a SET: an operand, or a sum or difference of two, which may be parenthesized.
     pub(crate) fn set_value(&mut self) -> Result<NodeId, String> {
         self.parse(Goal::SetValue)
     }
@@ -160,7 +160,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Up to and with the next path, value or the like; what opens before it goes onto the stack.
+    /// Parses through the next path, value or similar term. Constructs that open before it are pushed onto the stack.
     fn term(&mut self, goal: Goal, frames: &mut Vec<Frame>) -> Result<NodeId, String> {
         loop {
             let operand_only = operand_only(goal, frames.last());
@@ -192,7 +192,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// What to do with `term` before the token to come.
+    /// Decides from the next token how to continue after `term`.
     fn after(
         &mut self,
         goal: Goal,
@@ -276,7 +276,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// `term` stands where a condition may; `frame`, taken off the stack, is what it stands in.
+    /// Continues after a `term` in a position that allows a condition. `frame` is its enclosing construct, popped from the stack.
     fn after_condition(
         &mut self,
         frames: &mut Vec<Frame>,
@@ -340,17 +340,17 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// What follows a term.
+/// The parser's next step after a term.
 enum After {
-    /// The term is now part of this one.
+    /// The term was reduced into this node.
     Term(NodeId),
-    /// Another term.
+    /// Another term must follow.
     Expect,
-    /// Nothing: the term is the whole.
+    /// The term is the complete expression.
     Done,
 }
 
-/// Whether no condition can stand where the innermost frame waits.
+/// Whether the innermost open construct accepts only an operand, and no condition.
 fn operand_only(goal: Goal, frame: Option<&Frame>) -> bool {
     match frame {
         None => goal == Goal::SetValue,

@@ -1,4 +1,4 @@
-//! What paths find in items, how AWS writes them, and when two of them clash.
+//! Document paths: lookup in items, AWS's notation, and detection of overlaps and conflicts.
 //!
 //! Owns the walk into documents. Must not know what a path is used for.
 
@@ -6,13 +6,13 @@ use std::cmp::Ordering;
 
 use crate::{AttributeValue, Item, Path, PathStep, ValidationError};
 
-/// What is at `path`, if anything is.
+/// The value at `path`, if any.
 pub(crate) fn find<'a>(item: &'a Item, path: &Path) -> Option<&'a AttributeValue> {
     let start = item.get(&path.attribute)?;
     path.steps.iter().try_fold(start, step_into)
 }
 
-/// One step inwards.
+/// Descends one step into a map or list.
 pub(crate) fn step_into<'a>(
     value: &'a AttributeValue,
     step: &PathStep,
@@ -55,10 +55,10 @@ pub fn check_scalar_keys<'a>(
     }
 }
 
-/// How two paths cannot stand in one update or projection.
+/// Why two paths are incompatible in one update or projection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Clash {
-    /// One is the other, or leads into it.
+    /// The paths are equal, or one is a prefix of the other.
     Overlap,
     /// One takes for a map what the other takes for a list.
     Conflict,

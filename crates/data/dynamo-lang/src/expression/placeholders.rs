@@ -47,16 +47,16 @@ impl Placeholders {
         })
     }
 
-    /// To be asked once all of a request's expressions are parsed.
+    /// Checks that every placeholder was used. Call it after parsing all of a request's expressions.
     ///
     /// # Errors
-    /// When some placeholder stands in none of them.
+    /// When a placeholder is unused.
     pub fn all_used(&self) -> Result<(), ValidationError> {
         check_used("Names", self.names.keys(), &self.used_names)?;
         check_used("Values", self.values.keys(), &self.used_values)
     }
 
-    /// What `#name` stands for.
+    /// Resolves a `#name` placeholder.
     pub(crate) fn name(&mut self, placeholder: &str) -> Result<String, String> {
         let name = self.names.get(placeholder).ok_or_else(|| {
             format!(
@@ -69,7 +69,7 @@ impl Placeholders {
         Ok(name.clone())
     }
 
-    /// What `:value` stands for.
+    /// Resolves a `:value` placeholder.
     pub(crate) fn value(&mut self, placeholder: &str) -> Result<AttributeValue, String> {
         let value = self.values.get(placeholder).ok_or_else(|| {
             format!(
@@ -93,7 +93,7 @@ fn check_keys<'a>(
     }
     for key in keys {
         if key.len() > PLACEHOLDER_BYTES_MAX {
-            // AWS tells the size of a name's key only.
+            // AWS reports the size of a name's key only.
             let told = if sigil == '#' {
                 format!(" size of key: {}", key.len())
             } else {

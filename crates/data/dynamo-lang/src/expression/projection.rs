@@ -15,7 +15,7 @@ use super::resolve::resolve_path;
 use super::words::check_path;
 use crate::{AttributeValue, Item, Path, PathStep, ValidationError};
 
-/// Paths, of which none leads into another.
+/// The projected paths. None is a prefix of another.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Projection {
     paths: Vec<Path>,
@@ -59,8 +59,7 @@ impl Projection {
         names.into_iter()
     }
 
-    /// What `item` has at the paths, each in the maps and lists that it stands in. Lists hold only what is wanted of
-    /// them, in the order they have.
+    /// Extracts the paths from `item`, keeping their enclosing maps and lists. Lists keep only the selected elements, in order.
     #[must_use]
     pub fn project(&self, item: &Item) -> Item {
         let mut picked: BTreeMap<&str, Picked<'_>> = BTreeMap::new();
@@ -104,7 +103,7 @@ fn find_from<'a>(value: &'a AttributeValue, steps: &[PathStep]) -> Option<&'a At
     steps.iter().try_fold(value, step_into)
 }
 
-/// What is wanted of one value. As deep as a path may be at most.
+/// The selected parts of one value. Its depth is bounded by the maximum path depth.
 #[derive(Debug, Default)]
 enum Picked<'a> {
     #[default]

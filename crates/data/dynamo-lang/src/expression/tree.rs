@@ -26,7 +26,7 @@ pub(crate) enum Comparator {
 }
 
 impl Comparator {
-    /// As it is written.
+    /// The comparator's source text.
     pub(crate) fn text(self) -> &'static str {
         match self {
             Comparator::Eq => "=",
@@ -38,7 +38,7 @@ impl Comparator {
         }
     }
 
-    /// The one that says the same of the operands in the other order.
+    /// The equivalent comparator for swapped operands.
     pub(crate) fn mirrored(self) -> Comparator {
         match self {
             Comparator::Lt => Comparator::Gt,
@@ -65,7 +65,7 @@ pub(crate) enum Arithmetic {
 }
 
 impl Arithmetic {
-    /// As it is written.
+    /// The operator's source text.
     pub(crate) fn text(self) -> &'static str {
         match self {
             Arithmetic::Plus => "+",

@@ -1,4 +1,4 @@
-//! Updates: what they are when parsed.
+//! Parsed update expressions.
 //!
 //! Owns the four kinds of action. Must not know of text, nor how they are carried out.
 
@@ -9,12 +9,12 @@ use super::tree::Arithmetic;
 use super::{update_apply, update_check, update_size};
 use crate::{AttributeValue, Item, Path, ValidationError};
 
-/// A step in working out the value that SET assigns, for a stack of values.
+/// One postfix instruction in computing the value that SET assigns.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum ValueStep {
-    /// The update's value with this number.
+    /// A constant, by its index in the update's values.
     Value(usize),
-    /// What the item has there.
+    /// The item's value at this path.
     Path(Path),
     /// `if_not_exists(path, …)`: the last value, unless the item has something there.
     IfNotExists(Path),
@@ -38,7 +38,7 @@ pub(crate) enum Action {
 }
 
 impl Action {
-    /// What it changes.
+    /// The path that the action changes.
     pub(crate) fn path(&self) -> &Path {
         match self {
             Action::Set(path, _)
@@ -52,14 +52,14 @@ impl Action {
 /// An update, ready to be applied to any item.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Update {
-    /// In the order of the text; none leads into what another changes.
+    /// The actions in source order. Their paths do not overlap.
     pub(crate) actions: Vec<Action>,
     pub(crate) values: Vec<AttributeValue>,
     /// Whether the messages are those of `AttributeUpdates`.
     pub(crate) legacy: bool,
 }
 
-/// What an update makes of an item.
+/// The result of applying an update to an item.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Updated {
     /// The item afterwards.
@@ -81,15 +81,16 @@ impl Update {
         update_check::parse(text, placeholders)
     }
 
-    /// What becomes of `old`; without it, of an item that has only `key`. All values come from the item as it was.
+    /// Applies the update to `old`, or else to an item that has only `key`. All operands are read from the item before the
+    /// update.
     ///
     /// # Errors
-    /// When the item has not what the update needs, in the types that it needs.
+    /// When an attribute that the update needs is missing or has the wrong type.
     pub fn apply(&self, old: Option<&Item>, key: &Item) -> Result<Updated, ValidationError> {
         update_apply::apply(self, old, key)
     }
 
-    /// What it counts for against the limit of an item, apart from the item that it makes.
+    /// The update's own size, which counts against the item size limit separately from the resulting item.
     #[must_use]
     pub fn request_bytes(&self) -> usize {
         update_size::request_bytes(self)

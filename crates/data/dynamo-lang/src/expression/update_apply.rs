@@ -1,4 +1,4 @@
-//! Updates carried out.
+//! Applies updates to items.
 //!
 //! Owns the order in which an update's faults are found, and what becomes of lists. Every value is worked out from the
 //! item as it was before anything is written. Must not know of text.
@@ -11,7 +11,7 @@ use super::tree::Arithmetic;
 use super::update::{Action, Update, Updated, ValueStep};
 use crate::{AttributeValue, Item, Path, PathStep, ValidationError};
 
-/// What can be wrong only with an item at hand.
+/// An error that only evaluation against an item can find.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Fault {
     /// An operand has the wrong type.
@@ -38,7 +38,7 @@ impl Fault {
     }
 }
 
-/// What an action comes to.
+/// The write to which an action evaluates.
 #[derive(Debug)]
 enum Write {
     Put(AttributeValue),
@@ -54,7 +54,7 @@ pub(crate) fn apply(
 ) -> Result<Updated, ValidationError> {
     let before = old.unwrap_or(key);
     if old.is_none() && !makes_item(update) {
-        // Whatever is removed from an item that is not there, AWS says nothing, not even of its path.
+        // AWS accepts any removal from a missing item, even with an invalid path.
         return Ok(Updated {
             item: key.clone(),
             ..Updated::default()
@@ -128,11 +128,11 @@ fn check_sections(
 /// Whether something can be put at a path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Parent {
-    /// What the path's last step goes into is there, and of the right kind.
+    /// The path's parent exists and has the right type.
     Ready,
-    /// It is not there.
+    /// The parent is missing.
     Absent,
-    /// It is there, and no map or no list as the step needs.
+    /// The parent exists, but is not the map or list that the last step needs.
     Wrong,
 }
 
@@ -238,7 +238,7 @@ fn arithmetic(
 
 type Worked = Result<AttributeValue, Fault>;
 
-/// What SET assigns. A fault is a value of the stack like any other, as `if_not_exists` may drop it.
+/// Computes the value that SET assigns. Errors go on the stack like values, because `if_not_exists` may discard them.
 fn evaluate(update: &Update, steps: &[ValueStep], before: &Item) -> Worked {
     let mut stack: Vec<Worked> = Vec::new();
     for step in steps {
@@ -297,7 +297,7 @@ fn is_number(value: &AttributeValue) -> bool {
     matches!(value, AttributeValue::N(_))
 }
 
-/// What happens to one list: indices are those that it had before.
+/// The writes to one list, by the indices before the update.
 #[derive(Debug, Default)]
 struct ListWrites {
     /// `None` removes.
@@ -378,7 +378,7 @@ fn find_mut<'a>(
         })
 }
 
-/// Whether it makes an item where none is: an update without any action does too.
+/// Whether the update creates a missing item. An update without actions does too.
 fn makes_item(update: &Update) -> bool {
     let puts = |action: &Action| matches!(action, Action::Set(..) | Action::Add(..));
     update.actions.is_empty() || update.actions.iter().any(puts)

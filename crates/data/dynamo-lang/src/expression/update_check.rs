@@ -15,7 +15,7 @@ use super::update::{Action, Update, ValueStep};
 use super::words::{check_nodes, check_operand_count, check_operators, check_path};
 use crate::{AttributeValue, Path, ValidationError};
 
-/// The four sections.
+/// The four clauses of an update: SET, REMOVE, ADD and DELETE.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Section {
     Set,
@@ -35,7 +35,7 @@ impl Section {
     }
 }
 
-/// What an action does with its path.
+/// An action's right-hand side, before placeholders are resolved.
 #[derive(Debug)]
 enum RawValue {
     Nothing,
@@ -144,7 +144,7 @@ fn check(
     })
 }
 
-/// The words of each section, and that it stands there once.
+/// Runs the lexical checks on each clause, and rejects a repeated clause.
 fn check_sections(parser: &Parser<'_>, raw: &[RawAction]) -> Result<(), String> {
     let mut seen: Vec<Section> = Vec::new();
     for first in raw {
@@ -250,7 +250,7 @@ fn check_set_operand(section: Section, value: &AttributeValue) -> Result<(), Str
     ))
 }
 
-/// What is known of a node before any item is looked at.
+/// A node's static properties, known without reading an item.
 struct Shape {
     steps: Vec<ValueStep>,
     path: Option<Path>,

@@ -1,4 +1,4 @@
-//! What an update counts for against the limit of 400 KB.
+//! The size that an update counts against the limit of 400 KB.
 //!
 //! UpdateItem is held to the limit by what its expression writes, besides the size of the item that it makes; nothing that
 //! the table holds already counts. AWS does not document it: the figures were measured at its limit (`dynamodb-conformance`,
@@ -12,10 +12,10 @@ use crate::{Path, PathStep, value_bytes};
 const UPDATE_BYTES: usize = 3;
 const WRITE_BYTES: usize = 19;
 const CLEAR_BYTES: usize = 1;
-/// What each step behind the first adds to the path that is written to.
+/// Bytes counted for each step of a target path after the first.
 const TARGET_STEP_BYTES: usize = 4;
 const OPERAND_BYTES: usize = 1;
-/// What each step adds to a path that is read.
+/// Bytes counted for each step of an operand path.
 const OPERAND_STEP_BYTES: usize = 14;
 const PLUS_BYTES: usize = 34;
 const MINUS_BYTES: usize = 37;

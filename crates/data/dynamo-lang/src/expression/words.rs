@@ -16,7 +16,7 @@ const OPERATORS_MAX: usize = 300;
 /// The greatest index of a list that can be written.
 const INDEX_MAX: usize = 2_147_483_647;
 
-/// Where a function may stand.
+/// The context in which a function is allowed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Place {
     Condition,

@@ -1,4 +1,4 @@
-//! Reading: visitors that make values as the bytes pass, and say in AWS's words what does not fit.
+//! Streaming serde visitors for attribute values, with AWS's error messages.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -40,7 +40,7 @@ impl<'de> Deserialize<'de> for WireValues {
     }
 }
 
-/// The name of a type; what is none of them is passed over, as AWS does.
+/// A type tag. Unknown tags are ignored, as in AWS.
 #[derive(Clone, Copy, Deserialize)]
 enum Tag {
     S,
@@ -62,7 +62,7 @@ enum Tag {
     Unknown,
 }
 
-/// What AWS's reader says about JSON of the wrong kind. Observed by dynalite's tests against AWS.
+/// AWS's error messages for JSON of the wrong kind. Observed by dynalite's tests against AWS.
 struct Words {
     text: &'static str,
     number: &'static str,
@@ -121,7 +121,7 @@ const STRUCTURE: Words = Words {
     object: "",
 };
 
-/// One method of a visitor for each kind of JSON that the type is not.
+/// Generates visitor methods that reject the listed kinds of JSON value.
 macro_rules! refuse {
     ($words:expr, $($kind:ident),*) => { $(refuse!(@ $kind $words);)* };
     (@ text $words:expr) => {
@@ -211,7 +211,7 @@ impl<'de> Visitor<'de> for ValueSeed {
     }
 }
 
-/// Reads what stands after a type's name. JSON's null is as if the name were not there.
+/// Reads the value after a type tag. A JSON null counts as an absent tag.
 struct TaggedSeed {
     tag: Tag,
     level: usize,
@@ -289,7 +289,7 @@ impl<'de, T: DeserializeSeed<'de> + Copy> Visitor<'de> for ArrayVisitor<T> {
     }
 }
 
-/// Reads an object of values, each `level` levels deep. What is `named` by attributes has no empty name.
+/// Reads an object of values, each `level` levels deep. With `named`, the keys are attribute names and may not be empty.
 struct FieldsSeed {
     level: usize,
     named: bool,

@@ -1,4 +1,4 @@
-//! The members of a set: at least one, and each once.
+//! The elements of a set: at least one, and no duplicates.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Values in JSON and back, and AWS's words for what is no value.
+//! JSON round trips of values, and AWS's messages for invalid ones.
 
 use super::{JsonError, read_item, read_value, write_item, write_value};
 

@@ -15,7 +15,7 @@ use crate::{AttributeValue, Condition, Path, ValidationError};
 pub struct LegacyCondition {
     /// How.
     pub operator: ComparisonOperator,
-    /// With what: `AttributeValueList`.
+    /// The operands, from `AttributeValueList`.
     pub values: Vec<AttributeValue>,
 }
 
@@ -63,7 +63,7 @@ impl Expectation {
         Ok(LegacyCondition { operator, values })
     }
 
-    /// Without an operator: a value that must be there, or nothing that may.
+    /// Without an operator, an entry requires either a given value or an absent attribute.
     fn existence(&self, attribute: &str) -> Result<LegacyCondition, ValidationError> {
         let refuse = |what: String| Err(invalid(&format!("{what} for Attribute: {attribute}")));
         if self.values.is_some() {
@@ -179,7 +179,7 @@ fn add(condition: &mut Condition, attribute: &str, comparison: &LegacyCondition)
             Test::In(operand(), (first..end).map(Operand::Value).collect())
         }
         ComparisonOperator::NotContains => {
-            // Of nothing it is not said that it lacks a part.
+            // NOT_CONTAINS is false for a missing attribute.
             let contains = Test::Contains(operand(), value);
             condition.steps.extend([
                 Step::Test(contains),

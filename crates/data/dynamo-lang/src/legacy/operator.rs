@@ -51,9 +51,9 @@ pub enum ComparisonOperator {
     NotNull,
     /// There is no attribute.
     Null,
-    /// Has a part.
+    /// Contains a substring or element.
     Contains,
-    /// Has not a part.
+    /// Does not contain a substring or element.
     NotContains,
     /// Begins with a prefix.
     BeginsWith,
@@ -89,7 +89,7 @@ impl FromStr for ComparisonOperator {
 }
 
 impl ComparisonOperator {
-    /// As it is written.
+    /// The operator's name in the API.
     #[must_use]
     pub fn name(self) -> &'static str {
         let found = NAMES.iter().find(|(_, operator)| *operator == self);
@@ -117,7 +117,7 @@ impl ComparisonOperator {
         }
     }
 
-    /// Refuses what AWS does not let this operator compare with.
+    /// Validates the number and types of the operator's arguments, as AWS does.
     pub(super) fn check(self, values: &[AttributeValue]) -> Result<(), ValidationError> {
         let name = self.name();
         if !self.argument_count().contains(&values.len()) {

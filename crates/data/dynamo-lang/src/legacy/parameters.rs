@@ -1,6 +1,6 @@
 //! Which parameters go together, and `AttributesToGet`.
 //!
-//! Owns the messages about requests that mix expressions with what was before them. Must not know any operation.
+//! Owns the messages about requests that mix expressions with legacy parameters. Must not know any operation.
 
 use super::ConditionalOperator;
 use super::conditions::check_joined;
@@ -30,7 +30,7 @@ pub struct ParameterUse<'a> {
 /// Refuses requests whose parameters cannot stand together; the first check of all that concern expressions.
 ///
 /// # Errors
-/// As AWS says it.
+/// When the combination is invalid, with AWS's message.
 pub fn check_parameters(found: &ParameterUse<'_>) -> Result<(), ValidationError> {
     // `KeyConditions` may stand with every expression but its own successor.
     let has_key_expression = found.expressions.contains(&"KeyConditionExpression");

@@ -1,4 +1,4 @@
-//! What the old parameters mean, and what AWS says of wrong ones.
+//! Semantics of the legacy parameters, and AWS's error messages for them.
 
 use std::collections::BTreeMap;
 

@@ -12,7 +12,7 @@ use crate::expression::{Action, ValueStep};
 use crate::path::check_name;
 use crate::{AttributeValue, Path, Update, ValidationError};
 
-/// What is done with an attribute.
+/// The action that a legacy update performs on an attribute.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum UpdateAction {
     /// Replaces it; what AWS takes if none is given.
@@ -40,9 +40,9 @@ impl FromStr for UpdateAction {
 /// One entry of `AttributeUpdates`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct AttributeUpdate {
-    /// What is done.
+    /// The action to perform.
     pub action: UpdateAction,
-    /// With what.
+    /// The action's operand.
     pub value: Option<AttributeValue>,
 }
 

@@ -8,7 +8,7 @@ use super::literal;
 use crate::expression::{Action, Arithmetic, ValueStep, check_clashes};
 use crate::{AttributeValue, Path, Update, ValidationError};
 
-/// All SET and REMOVE clauses that come, at least one.
+/// Parses one or more SET and REMOVE clauses.
 pub(super) fn parse(cursor: &mut Cursor<'_>) -> Result<Update, ValidationError> {
     let mut update = Update::default();
     loop {
@@ -49,7 +49,7 @@ fn set(cursor: &mut Cursor<'_>, update: &mut Update) -> Result<(), ValidationErr
     Ok(())
 }
 
-/// The name of the function to come if it changes a set.
+/// The name of the next function, if it changes a set.
 fn set_function(cursor: &Cursor<'_>) -> Option<&'static str> {
     if !matches!(cursor.peek_second(), Token::Symbol("(")) {
         return None;

@@ -1,4 +1,4 @@
-//! A statement being read: its tokens, its parameters, and what AWS says of those that cannot stand there.
+//! A cursor over a statement's tokens and parameters, with AWS's syntax errors.
 //!
 //! Owns names and paths. Must not know the clauses of statements.
 
@@ -12,7 +12,7 @@ const DEPTH_MAX: usize = 100;
 /// The greatest index of a list that can be written.
 const INDEX_MAX: usize = 2_147_483_647;
 
-/// Where reading a statement has come to.
+/// The parser's position in a statement.
 #[derive(Debug)]
 pub(super) struct Cursor<'a> {
     tokens: Vec<Placed>,
@@ -47,13 +47,13 @@ impl<'a> Cursor<'a> {
         &self.tokens[self.at].token
     }
 
-    /// The token after the one to come.
+    /// The token after the next one.
     pub(super) fn peek_second(&self) -> &Token {
         let last = self.tokens.len() - 1;
         &self.tokens[(self.at + 1).min(last)].token
     }
 
-    /// The number of the token to come, for `place`.
+    /// The index of the next token, for `place`.
     pub(super) fn mark(&self) -> usize {
         self.at
     }
@@ -124,7 +124,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// `name.name[1]`; a member may also stand as `['name']`.
+    /// `name.name[1]`; a field may also stand as `['name']`.
     pub(super) fn path(&mut self) -> Result<Path, ValidationError> {
         let mut path = Path::top(self.name()?);
         loop {
@@ -157,7 +157,7 @@ impl<'a> Cursor<'a> {
         Ok(value.clone())
     }
 
-    /// Goes one level of nesting down, if it may.
+    /// Enters one nesting level, or fails at the depth limit.
     pub(super) fn descend(&mut self) -> Result<(), ValidationError> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
@@ -166,7 +166,7 @@ impl<'a> Cursor<'a> {
         Ok(())
     }
 
-    /// Comes back up.
+    /// Leaves one nesting level.
     pub(super) fn ascend(&mut self) {
         self.depth -= 1;
     }
@@ -193,12 +193,12 @@ fn index(digits: &str) -> Result<PathStep, ValidationError> {
     }
 }
 
-/// That the statement cannot be read, and why.
+/// The error for a malformed statement.
 pub(super) fn not_well_formed(why: &str) -> ValidationError {
     ValidationError::new(format!("{NOT_WELL_FORMED}{why}"))
 }
 
-/// That a token cannot stand where it does.
+/// The error for an unexpected token.
 pub(super) fn unexpected() -> ValidationError {
     not_well_formed("Unexpected token")
 }

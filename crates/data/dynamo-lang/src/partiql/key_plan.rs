@@ -1,6 +1,6 @@
 //! Which keys a WHERE clause names.
 //!
-//! Owns how a condition is split into what finds items and what is left to ask of them. Must not know where items are.
+//! Owns how a condition is split into a key condition and a residual filter. Must not know where items are.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,27 +10,27 @@ use crate::{AttributeValue, Condition, Item, KeyCondition, SortCondition, Valida
 
 /// How many reads one statement may become.
 const READS_MAX: usize = 50;
-/// The same for keys that are joined by OR. No statement is long enough to name more.
+/// Maximum keys joined by OR. No statement is long enough to name more.
 const ALTERNATIVES_MAX: usize = 2_048;
 
-/// How items that a condition can hold for are found.
+/// The access path for a condition.
 #[derive(Debug, Clone, PartialEq)]
 pub enum KeyPlan {
-    /// By these full keys, each of which has one item at most if they are a table's.
+    /// Lookups by full key. In a table, each key has at most one item.
     Items {
         /// The keys, in the order of the clause; no key stands there twice.
         keys: Vec<Item>,
-        /// What is left to ask of each item.
+        /// The residual filter for each item.
         rest: Condition,
     },
-    /// In these partitions.
+    /// Queries by partition key.
     Partitions {
         /// One query each.
         queries: Vec<KeyCondition>,
-        /// What is left to ask of each item.
+        /// The residual filter for each item.
         rest: Condition,
     },
-    /// Nowhere in particular: the whole condition is asked of all items.
+    /// A full scan, with the entire condition as its filter.
     Scan,
 }
 
@@ -39,9 +39,9 @@ pub enum KeyPlan {
 pub struct NamedItem {
     /// Its full key.
     pub key: Item,
-    /// What is left to ask of it.
+    /// The residual condition on the item.
     pub rest: Condition,
-    /// The attributes of the key that are also to have another value, which is asked in `rest`.
+    /// Key attributes that the clause also requires to equal another value. `rest` holds that test.
     pub doubtful: Vec<String>,
 }
 
@@ -169,7 +169,7 @@ fn plan_alternatives(
     Ok(KeyPlan::Partitions { queries, rest })
 }
 
-/// The distinct values of which an item that meets the condition has one; none if it may have any.
+/// The distinct values that the condition allows for an attribute; none if it is unrestricted.
 fn possible_values(condition: &Condition, name: &str) -> Option<Vec<AttributeValue>> {
     let mut stack: Vec<Option<Vec<AttributeValue>>> = Vec::new();
     for step in &condition.steps {
@@ -220,7 +220,7 @@ fn query(
     }
 }
 
-/// Each of `items` with each of `values`, unless these are too many.
+/// The cross product of `items` and `values`, unless it is too large.
 fn with_each(
     items: &[Item],
     name: &str,
@@ -255,7 +255,7 @@ fn merged<'a>(hashes: &'a [Item], ranges: &'a [Item]) -> impl Iterator<Item = It
     })
 }
 
-/// The steps of each part that must hold, from left to right.
+/// The step range of each conjunct, from left to right.
 fn conjuncts(condition: &Condition) -> Vec<Range<usize>> {
     let starts = starts(&condition.steps);
     let mut found = Vec::new();
@@ -323,7 +323,7 @@ fn equalities(
     })
 }
 
-/// The values of which the test wants one for the attribute.
+/// The values that a predicate allows for the attribute.
 fn values_of(condition: &Condition, test: &Test, name: &str) -> Option<Vec<AttributeValue>> {
     match test {
         Test::Compare(Comparator::Eq, a, b) if is_attribute(a, name) => {
@@ -377,7 +377,7 @@ fn compared(comparator: Comparator, value: AttributeValue) -> Option<SortConditi
     }
 }
 
-/// The parts that are not used, joined again.
+/// The conjunction of the unused conjuncts: the residual filter.
 fn rest(condition: &Condition, conjuncts: &[Range<usize>], used: &[usize]) -> Condition {
     let mut steps = Vec::new();
     for (number, conjunct) in conjuncts.iter().enumerate() {

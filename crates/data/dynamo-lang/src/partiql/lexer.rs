@@ -27,13 +27,13 @@ pub(super) struct Placed {
     pub(super) length: usize,
 }
 
-/// Longer symbols stand before the ones that begin them.
+/// Longer symbols come before their prefixes.
 const SYMBOLS: [&str; 24] = [
     "<<", ">>", "<=", ">=", "<>", "!=", "||", "=", "<", ">", "(", ")", "[", "]", "{", "}", ",",
     ".", ":", ";", "?", "+", "-", "*",
 ];
 
-/// All tokens, the last of which is `End`; `None` if some text is none.
+/// All tokens, the last of which is `End`; `None` on a lexical error.
 pub(super) fn tokens(statement: &str) -> Option<Vec<Placed>> {
     let letters: Vec<char> = statement.chars().collect();
     let mut found = Vec::new();

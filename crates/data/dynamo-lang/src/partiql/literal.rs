@@ -1,6 +1,6 @@
 //! Literals: numbers, texts, lists, maps and sets, and `?` among them.
 //!
-//! Owns what a literal may hold and how faulty numbers are told. Must not know what a value is used for.
+//! Owns what a literal may hold and how faulty numbers are reported. Must not know what a value is used for.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,6 @@
 //! SELECT.
 //!
-//! Owns the columns, and by which names they are answered. Must not know how rows are found.
+//! Owns the columns, and their names in the result. Must not know how rows are found.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,10 +10,10 @@ use super::where_clause;
 use crate::expression::find;
 use crate::{Condition, Item, Path, PathStep, ValidationError};
 
-/// One column: where its value is, and the name that it is answered by, which is the path's last part.
+/// A selected column: its path, and its name in the result, which is the path's last part.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Column {
-    /// Where.
+    /// The path of the column's value.
     pub path: Path,
     /// As in `z` for `m.z`, and `k[1]` for `m.k[1]`.
     pub name: String,
@@ -35,7 +35,7 @@ pub struct Select {
 }
 
 impl Select {
-    /// What is answered of `item`.
+    /// Projects `item` onto the selected columns.
     #[must_use]
     pub fn project(&self, item: &Item) -> Item {
         let Some(columns) = &self.columns else {
@@ -48,7 +48,7 @@ impl Select {
     }
 }
 
-/// Behind the word SELECT.
+/// Parses the statement after the keyword SELECT.
 pub(super) fn parse(cursor: &mut Cursor<'_>) -> Result<Select, ValidationError> {
     let columns = columns(cursor)?;
     cursor.expect_word("FROM")?;
@@ -147,7 +147,7 @@ fn component(cursor: &mut Cursor<'_>) -> Result<String, ValidationError> {
     Ok(name)
 }
 
-/// Names may not be given other names; `clauses` are the words that may follow.
+/// Rejects aliases; `clauses` are the words that may follow.
 pub(super) fn refuse_alias(cursor: &Cursor<'_>, clauses: &[&str]) -> Result<(), ValidationError> {
     let is_name = matches!(cursor.peek(), Token::Word(_) | Token::Quoted(_));
     if is_name && !clauses.iter().any(|clause| cursor.is_word(clause)) {

@@ -18,7 +18,7 @@ pub const STATEMENT_CHARS_MAX: usize = 8192;
 pub enum Statement {
     /// Reads items.
     Select(Select),
-    /// Makes an item; one with its key may not be there.
+    /// Creates an item, whose key must not exist yet.
     Insert(Insert),
     /// Changes the item with a key; it has to be there.
     Update(UpdateStatement),
@@ -42,11 +42,11 @@ pub struct Insert {
 pub struct UpdateStatement {
     /// The table's name.
     pub table: String,
-    /// What is changed.
+    /// The SET and REMOVE actions.
     pub update: Update,
     /// The WHERE clause: the key, and what else must hold.
     pub condition: Condition,
-    /// What is answered.
+    /// The RETURNING clause.
     pub returning: Option<Returning>,
 }
 
@@ -57,11 +57,11 @@ pub struct Delete {
     pub table: String,
     /// The WHERE clause: the key, and what else must hold.
     pub condition: Condition,
-    /// What is answered.
+    /// The RETURNING clause.
     pub returning: Option<Returning>,
 }
 
-/// What a write answers.
+/// The item image that a write returns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Returning {
     /// `ALL OLD *`.
@@ -75,7 +75,7 @@ pub enum Returning {
 }
 
 impl Returning {
-    /// As it stands in a statement.
+    /// The clause's source text.
     #[must_use]
     pub fn text(self) -> &'static str {
         match self {

@@ -30,7 +30,7 @@ const TYPES: [(&str, &str); 18] = [
     ("TUPLE", "M"),
 ];
 
-/// What a function needs: its name, and how many operands.
+/// Each function's name and operand count.
 const FUNCTIONS: [(&str, usize); 6] = [
     ("attribute_exists", 1),
     ("attribute_not_exists", 1),
@@ -40,7 +40,7 @@ const FUNCTIONS: [(&str, usize); 6] = [
     ("size", 1),
 ];
 
-/// What one part of a clause is.
+/// A parsed subexpression of a WHERE clause.
 enum Part {
     /// Something to compare.
     Operand(Operand),
@@ -174,7 +174,7 @@ fn comparator(cursor: &mut Cursor<'_>) -> Option<Comparator> {
     Some(comparator)
 }
 
-/// `IS [NOT] MISSING`, `IS [NOT] NULL` and the like. What is missing is of no type.
+/// `IS [NOT] MISSING`, `IS [NOT] NULL` and the like. A missing attribute has no type.
 fn is(
     cursor: &mut Cursor<'_>,
     builder: &mut ConditionBuilder<'_>,
@@ -253,7 +253,7 @@ fn part(
     Ok(Part::Operand(Operand::Path(cursor.path()?)))
 }
 
-/// What stands in parentheses is an operand if nothing but one stands there.
+/// Parses a parenthesized part, which is an operand if it holds only an operand.
 fn parenthesised(
     cursor: &mut Cursor<'_>,
     builder: &mut ConditionBuilder<'_>,
@@ -281,7 +281,7 @@ fn parenthesised(
     Ok(found)
 }
 
-/// What may follow a first comparison up to the closing parenthesis.
+/// Parses the rest of a parenthesized condition after its first comparison.
 fn rest_of_or(
     cursor: &mut Cursor<'_>,
     builder: &mut ConditionBuilder<'_>,

@@ -1,4 +1,4 @@
-//! What comes from outside never panics a parser or a codec, and what is read is written back the same.
+//! Untrusted input never panics a parser or codec, and parsed values round-trip.
 //!
 //! All fuzzers run at the same time, for `QUORATE_FUZZ_SECONDS`; a second is the default, `make unit` gives more.
 
@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, TestRunner};
 
-/// What is fuzzed.
+/// The fuzz targets.
 const FUZZERS: [(&str, fn()); 5] = [
     ("the parsers of expressions", texts::expressions),
     ("the parser of statements", texts::statements),
@@ -46,7 +46,7 @@ fn time() -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// Tries inputs until the time is over; an input that panics is told.
+/// Tries inputs until the time is over; an input that panics is reported.
 fn run<S: Strategy>(inputs: S, attempt: impl Fn(&S::Value)) {
     let deadline = Instant::now() + time();
     let mut runner = TestRunner::new(Config::default());

@@ -1,4 +1,4 @@
-//! Texts that nobody would write never panic the parsers, and what they accept can be asked, applied and sent.
+//! Arbitrary text never panics the parsers, and accepted text can be evaluated, applied and serialized.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 
 use crate::run;
 
-/// Texts from which others are made.
+/// The seed corpus.
 const SEEDS: &[&str] = &[
     "a = :s AND NOT (b.c[1] <> :n OR size(d) BETWEEN :n AND :m)",
     "attribute_exists(a) AND begins_with(#n, :s) OR contains(l, :n) AND a IN (:s, b, size(c))",
@@ -31,7 +31,7 @@ const SEEDS: &[&str] = &[
     "FROM t WHERE pk = -.5 SET a = list_append(a, []) /* x */ REMOVE b;",
 ];
 
-/// Parts that texts are also made of.
+/// The fuzzer's token dictionary.
 const TOKENS: &[&str] = &[
     "a",
     "b.c",

@@ -9,7 +9,7 @@ use quorate_dynamo_lang::{AttributeValue, Number, ScalarType, item_bytes, value_
 
 use crate::run;
 
-/// JSON from which other JSON is made.
+/// The seed corpus of JSON.
 const SEEDS: &[&str] = &[
     r#"{"S":"a\"\n\u0001é"}"#,
     r#"{"N":"-12.50e-3"}"#,
@@ -24,7 +24,7 @@ const SEEDS: &[&str] = &[
     r#"{"pk":{"S":"x"},"n":{"N":"1"},"l":{"L":[{"NULL":true}]}}"#,
 ];
 
-/// Parts that JSON is also made of.
+/// The fuzzer's dictionary of JSON tokens.
 const TOKENS: &[&str] = &[
     "{",
     "}",
@@ -240,7 +240,7 @@ pub(crate) fn keys_are_read() {
             let Ok(value) = decode(kind, &mut rest) else {
                 continue;
             };
-            // What is read at all is the one spelling of a value.
+            // Any bytes that decode must be the value's canonical encoding.
             let mut again = Vec::new();
             encode_into(&value, &mut again);
             assert_eq!(again, damaged[..damaged.len() - rest.len()]);

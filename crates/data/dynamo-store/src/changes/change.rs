@@ -7,7 +7,7 @@ use crate::bytes::Bytes;
 use crate::error::StoreError;
 use crate::{page, record};
 
-/// An item as it is stored. It is decoded only where somebody looks at it.
+/// An encoded item, decoded only on demand.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Image(pub(crate) Bytes);
 
@@ -21,10 +21,10 @@ impl Image {
     }
 }
 
-/// One change. An image that no tap had asked for is there, but empty.
+/// One change. An image that no tap (stream or backup) requested is there, but empty.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
-    /// The moment from which a restore has it.
+    /// The earliest restore time that includes this change.
     pub stamp_ms: u64,
     pub(crate) key: Bytes,
     /// The item before, if there was one.
@@ -58,7 +58,8 @@ impl Change {
     }
 }
 
-/// A row of the log. One without a change stands where shards begin and end, so that they have sequences and grow old.
+/// A row of the change log. Rows without a change mark the start and end of shards, so that empty shards have sequence numbers
+/// and age out.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Entry {
     /// The log's clock, which never falls; a transaction's stamp may be lower.

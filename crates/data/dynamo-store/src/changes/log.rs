@@ -1,42 +1,42 @@
-//! Who taps a partition's changes, and which of them belong to whom. Pure.
+//! The consumers (taps) of a partition's change log, and each one's shards. Pure.
 
 use serde::{Deserialize, Serialize};
 
 use crate::spec::{PartitionId, SourceId};
 
-/// A place in the changes of one partition.
+/// A sequence number in one partition's change log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Sequence(pub u64);
 
 impl Sequence {
-    /// The place behind this one.
+    /// The next sequence number.
     #[must_use]
     pub fn next(self) -> Sequence {
         Sequence(self.0.saturating_add(1))
     }
 }
 
-/// Names a tap within its table: the millisecond at which it was asked for.
+/// Identifies a change consumer within its table by its creation time in milliseconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TapId(pub u64);
 
-/// A reader of changes.
+/// A consumer of a table's changes: a stream or a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tap {
-    /// Which.
+    /// The consumer's id.
     pub id: TapId,
     /// Whether it takes further changes. A tap that was closed keeps those that it has.
     pub is_open: bool,
-    /// Whether it needs items as they were.
+    /// Whether the consumer needs the item's image before each change.
     pub old_images: bool,
-    /// Whether it needs items as they become.
+    /// Whether the consumer needs the item's image after each change.
     pub new_images: bool,
 }
 
-/// All taps of a table.
+/// All change consumers of a table.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Taps {
-    /// Raised with each change of the list, so that a late word of an older one does nothing.
+    /// Incremented with each change of the list, so that a delayed older update is ignored.
     pub revision: u64,
     /// The taps.
     pub list: Vec<Tap>,
@@ -49,31 +49,31 @@ pub struct ShardId {
     pub opened_ms: u64,
     /// The partition that has its changes.
     pub partition: PartitionId,
-    /// How often that had been split.
+    /// The number of splits that the partition had undergone.
     pub generation: u32,
 }
 
 /// The changes that one tap has of a partition between two splits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shard {
-    /// Whose.
+    /// The change consumer that owns the shard.
     pub tap: TapId,
-    /// Which.
+    /// The shard's id.
     pub id: ShardId,
     /// The shard that had its items before.
     pub parent: Option<ShardId>,
-    /// Where it begins.
+    /// The shard's first sequence number.
     pub first: Sequence,
-    /// From where on its tap has not released it.
+    /// The trim horizon: the first sequence number that the consumer has not released.
     pub kept: Sequence,
     /// Where it ends; none while it is open.
     pub last: Option<Sequence>,
 }
 
-/// What a partition knows of its changes.
+/// The metadata of a partition's change log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeLog {
-    /// Its taps.
+    /// The log's consumers.
     pub taps: Taps,
     /// Their shards, oldest first.
     pub shards: Vec<Shard>,
@@ -86,13 +86,13 @@ pub struct ChangeLog {
 }
 
 impl ChangeLog {
-    /// Whether the partition was ever told of a tap. Otherwise nothing of this is stored.
+    /// Whether the partition ever had a change consumer. Otherwise nothing of this is stored.
     #[must_use]
     pub fn is_used(&self) -> bool {
         self.taps.revision > 0
     }
 
-    /// From where on a tap has changes here.
+    /// The first sequence number retained for a consumer.
     #[must_use]
     pub fn kept(&self, tap: TapId) -> Option<Sequence> {
         self.shards

@@ -1,4 +1,4 @@
-//! Reading a partition's changes, and its items as changes that make them.
+//! Reads a partition's change log, and exports its items as insert changes.
 
 use std::ops::Range;
 
@@ -13,26 +13,26 @@ use crate::partition::{Partition, Shared};
 use crate::record;
 use crate::spec::{HashRange, PartitionId, position_of};
 
-/// What a page has at most, as AWS's `GetRecords`.
+/// Maximum size of a page, as in AWS's `GetRecords`.
 const PAGE_BYTES_MAX: usize = 1 << 20;
 
-/// Changes that follow each other.
+/// A page of consecutive changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangePage {
-    /// Each with its place.
+    /// The changes with their sequence numbers.
     pub changes: Vec<(Sequence, Change)>,
     /// Where the next page begins.
     pub next: Sequence,
 }
 
-/// A partition's positions and its changes, at one moment.
+/// A consistent snapshot of a partition's hash range and change log metadata.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Extent {
-    /// Which.
+    /// The partition's id.
     pub partition: PartitionId,
-    /// Its positions.
+    /// The partition's hash range.
     pub range: HashRange,
-    /// Its changes.
+    /// The metadata of its change log.
     pub log: ChangeLog,
     /// No later change has a stamp below this. A prepared transaction keeps it behind the log's clock.
     pub settled_ms: u64,
@@ -50,13 +50,13 @@ impl ChangeLog {
 }
 
 impl Partition {
-    /// What it knows of its changes at this moment.
+    /// The current metadata of the change log.
     #[must_use]
     pub fn change_log(&self) -> ChangeLog {
         self.inner.state().head.log.clone()
     }
 
-    /// Its positions and its changes.
+    /// A snapshot of the partition's hash range and change log metadata.
     ///
     /// # Errors
     /// When the store failed.
@@ -111,7 +111,7 @@ impl Partition {
         Ok(Some(page))
     }
 
-    /// The first place of the range that was written at or after a moment, else the range's end.
+    /// The first sequence number of the range that was written at or after a given time, else the range's end.
     ///
     /// # Errors
     /// When the store failed.
@@ -149,8 +149,8 @@ impl Partition {
             .transpose()
     }
 
-    /// A page of items from a row on, each as the change that makes it; and the row at which the table goes on, here or in the
-    /// next partition. A table's first row is eight zeros.
+    /// A page of items from a row on, each as an insert change; and the row at which the table goes on, here or in the next
+    /// partition. A table's first row is eight zeros.
     ///
     /// # Errors
     /// When the row belongs elsewhere, or the store failed.

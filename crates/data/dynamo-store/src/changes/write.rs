@@ -1,4 +1,4 @@
-//! How effects add to a partition's changes, and take from them.
+//! Effects that append to a partition's change log, and trim it.
 
 use super::change::{Change, Entry, Image};
 use super::log::{ChangeLog, Sequence, TapId, Taps};
@@ -13,7 +13,7 @@ use crate::work::Work;
 /// Rows that one effect removes: writes wait behind it.
 const SWEPT_MAX: u64 = 2_048;
 
-/// The log's next row.
+/// Appends a row to the change log.
 fn append(
     log: &mut ChangeLog,
     partition: PartitionId,
@@ -43,7 +43,7 @@ impl Work<'_> {
         }
     }
 
-    /// Whether a write is there for its stamp alone, as those of a global table may be.
+    /// Whether a write changes only the item's timestamp, as a global table's write may.
     fn changes_nothing(&self, write: &WriteEffect) -> Result<bool, StoreError> {
         Ok(match (&write.image, write.old_bytes) {
             (None, None) => true,
@@ -55,7 +55,7 @@ impl Work<'_> {
         })
     }
 
-    /// Notes a write, before its item is replaced. A transaction brings its stamp.
+    /// Records a write in the change log, before the item is replaced. A transaction supplies its own timestamp.
     pub(crate) fn note_change(
         &mut self,
         write: &WriteEffect,

@@ -53,7 +53,7 @@ impl Unsorted {
         Ok(self.items.add(key.0, value)?)
     }
 
-    /// Ends the gathering.
+    /// Finishes collecting items, and sorts them for bulk loading.
     ///
     /// # Errors
     /// When the disk fails.
@@ -68,7 +68,8 @@ impl Unsorted {
     }
 }
 
-/// The seeds of a table. Its own partitions are read first, then each global index by its number; all by rising positions.
+/// The sorted rows (seeds) for bulk loading a table. Its own partitions are read first, then each global index by its number; all
+/// by rising positions.
 pub struct Seeds {
     folder: PathBuf,
     items: Sorted,

@@ -84,7 +84,7 @@ impl UnsortedIndex {
         Ok(())
     }
 
-    /// Ends the gathering.
+    /// Finishes collecting rows, and sorts them for bulk loading.
     ///
     /// # Errors
     /// When the disk fails.

@@ -22,11 +22,11 @@ pub use index::{IndexRows, UnsortedIndex};
 /// Seeds leave so much of a disk free: a full one would stop all partitions of its node.
 const FREE_BYTES_MIN: u64 = 512 << 20;
 
-/// The next rows of a seed.
+/// The next batch of rows in a partition's bulk load.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct SeedPart {
     rows: Vec<(Bytes, Bytes)>,
-    /// Only the last part has them.
+    /// The bulk load's totals, in the last part only.
     totals: Option<Totals>,
 }
 

@@ -1,4 +1,4 @@
-//! Makes a partition from its seed.
+//! Bulk loads a partition from its seed.
 //!
 //! Invariant: until all rows are durable the head says that the partition is being removed. So a crash leaves nothing of it.
 
@@ -16,12 +16,12 @@ use crate::store::Store;
 /// A seed's file is synced this often. The log's syncs queue behind a larger one, and clients with them.
 const SYNC_EVERY_BYTES: usize = 2 << 20;
 
-/// While clients write, a seed rests so many times as long as it has worked.
+/// While clients write, a bulk load sleeps for this multiple of its working time.
 const REST_FACTOR: u32 = 2;
 
 impl Store {
-    /// Makes a partition with the rows of a seed, whole and synced or not at all. Like the right half of a split it has no mark,
-    /// and a generation above 0. A seed has no rows about expiry: `SetIndexes` makes them. Blocks.
+    /// Bulk loads a partition from a seed, atomically and durably. Like the right half of a split, it has no applied log position
+    /// and a generation above 0. A seed has no TTL index: `SetIndexes` builds it. Blocks.
     ///
     /// # Errors
     /// As `create`; when parts are missing or do not belong here; when the database fails.
@@ -44,7 +44,7 @@ impl Store {
 }
 
 impl Partition {
-    /// Whether its seed is still being written.
+    /// Whether the partition is still being bulk loaded.
     #[must_use]
     pub fn is_being_planted(&self) -> bool {
         self.inner.state().head.status == Status::Removing
@@ -62,10 +62,10 @@ impl Inner {
             files.write(key, self.shared.rows.encrypt(key, value))
         });
         if let Err(error @ StoreError::Engine(_)) = totals {
-            // The last file may be torn. The database removes files that it has not taken at its next start.
+            // The last file may be torn. The database removes files that it has not ingested at its next start.
             return Err(error);
         }
-        // Sound files are taken even if the seed is not whole, so that their space comes back without a restart.
+        // Intact files are ingested even if the seed is incomplete, so that their space comes back without a restart.
         self.shared.sync_ahead()?;
         files.finish()?;
         let totals = totals?;
@@ -123,8 +123,8 @@ impl Shared {
         fjall::AbstractTree::get_highest_memtable_seqno(&self.rows.raw().tree)
     }
 
-    /// To take new files, the database stops all writes of the node while it flushes its memory and syncs the last file. Doing
-    /// both before leaves little to wait for.
+    /// To ingest new files, the database stops all writes of the node while it flushes its memtable and syncs the last file.
+    /// Doing both before leaves little to wait for.
     fn sync_ahead(&self) -> Result<(), StoreError> {
         self.sync_new_files()?;
         Ok(self.rows.raw().rotate_memtable_and_wait()?)

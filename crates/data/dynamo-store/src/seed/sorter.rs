@@ -17,7 +17,7 @@ pub(super) type Row = (Vec<u8>, Vec<u8>);
 pub(super) struct Sorter {
     folder: PathBuf,
     file: ScratchFile,
-    /// Runs share one open file, so their number is not bound by the limit of those.
+    /// Runs share one open file, so their number is not bound by the file descriptor limit.
     runs: Vec<ScratchReader>,
     rows: Vec<Row>,
     bytes: usize,

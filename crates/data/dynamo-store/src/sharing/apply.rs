@@ -1,4 +1,4 @@
-//! Every replica's side of the effects of global tables.
+//! Applies the effects of global tables, on every replica.
 
 use serde::de::DeserializeOwned;
 
@@ -147,7 +147,7 @@ impl Work<'_> {
         if write.image.is_none() && sharing.peers.is_empty() {
             return self.remove(self.row(Space::Stamps, key));
         }
-        // In strong mode marks also tell readers of other regions what they may have missed.
+        // In strong mode tombstone rows also tell readers of other regions what they may have missed.
         if write.image.is_none() || sharing.plan.is_strong {
             self.put_value(self.row(Space::Marks, key), &stamp.time);
         }
@@ -170,7 +170,7 @@ impl Work<'_> {
             let key = &write.key.0;
             let here: Option<(Stamp, Lineage)> = self.value(Space::Stamps, key)?;
             let is_new = lineage.number() > here.as_ref().map_or(0, |(_, here)| here.number());
-            // The horizon may have moved since the leader looked.
+            // The horizon may have moved since the leader evaluated the effect.
             if !self.head.sharing.prefers(stamp, &lineage, here) {
                 continue;
             }

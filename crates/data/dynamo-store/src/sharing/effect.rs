@@ -18,42 +18,42 @@ use crate::write::{WriteAnswer, WriteOp};
 /// One effect. Logs hold these: a new kind goes to the end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ShareEffect {
-    /// A plan, after its revision.
+    /// Sets the replication plan: its revision, and the plan.
     Plan(u64, Plan),
     /// Raises the clock and the horizon.
     Settle {
-        /// The highest clock that another region has told.
+        /// The highest clock that another region has reported.
         clock: Time,
         /// Every region has every write below this.
         horizon: Time,
     },
-    /// A peer has the queue up to a place.
+    /// A peer has confirmed the replication queue up to a sequence number.
     Sent(MemberId, Sequence),
-    /// A peer has a page of its copy.
+    /// A peer has confirmed a page of its backfill.
     Copied {
         /// The peer.
         to: MemberId,
-        /// Of the plan under which the page was read.
+        /// The revision of the plan under which the page was read.
         revision: u64,
-        /// What it still lacks.
+        /// The keys that remain to be copied.
         rest: Option<Span>,
     },
-    /// Removes these marks if they are below the horizon, and rows of the queue that every peer has.
+    /// Removes these tombstones if they are below the horizon, and rows of the queue that every peer has.
     Sweep {
-        /// The marks.
+        /// The keys of the tombstones.
         marks: Vec<ItemKey>,
-        /// No mark below this is left afterwards.
+        /// No tombstone below this is left afterwards.
         swept: Time,
     },
     /// Versions from a peer; made by `merge`.
     Merge(MemberId, Vec<(Stamp, Lineage, WriteEffect)>),
     /// No lower ballot than this region's own is accepted from here on. Refused unless it is the highest.
     Promise(ItemKey, Ballot),
-    /// A peer's offer. Refused unless its ballot is the highest, and nothing later than its base was accepted.
+    /// Accepts a peer's Paxos proposal. Refused unless its ballot is the highest, and nothing later than its base was accepted.
     Accept {
         /// The ballot of the version that it was made from.
         base: Ballot,
-        /// The offer.
+        /// The proposed version.
         version: Version,
     },
     /// An own offer that a peer has accepted becomes the item; made by `choose`. Refused if its promise was outbid.
@@ -74,8 +74,8 @@ impl ShareEffect {
 }
 
 impl Partition {
-    /// The effect that takes those of a peer's versions that win, no two of one key; and the keys that cannot be taken here and
-    /// now. No write of them may be on its way, and the latch is to be held until the effect is applied.
+    /// Builds the effect that applies a peer's winning versions, at most one for each key. Also returns the keys that cannot be
+    /// applied here yet. The keys must have no in-flight writes, and the latch must be held until the effect is applied.
     ///
     /// # Errors
     /// When a version does not fit the table, or the store failed.
@@ -127,7 +127,7 @@ impl Partition {
         Ok(ShareEffect::Choose(version.lineage, write))
     }
 
-    /// What a write makes of a version that need not be the stored one, and its answer.
+    /// Evaluates a write against a given version, which need not be the stored one. Returns the result and the response.
     ///
     /// # Errors
     /// As `evaluate`.

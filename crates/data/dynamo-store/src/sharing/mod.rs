@@ -1,10 +1,10 @@
-//! What a partition of a global table stores beside its items (`docs/design/dynamodb-global.md`).
+//! The replication state of a global table's partition (`docs/design/dynamodb-global.md`).
 //!
 //! Invariants
 //! - A write gets its stamp, and its place in the queue for other regions, in the batch that writes its item.
 //! - The clock is at or above every stamp here. So an own write has a higher stamp than all before it in the queue, and wins
 //!   over what it replaced.
-//! - A mark goes only below the horizon, and nothing below the horizon is taken.
+//! - A tombstone is purged only below the horizon, and no write below the horizon is applied.
 
 mod apply;
 mod effect;

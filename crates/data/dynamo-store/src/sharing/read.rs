@@ -30,7 +30,7 @@ impl Sharing {
     }
 }
 
-/// A partition's state and rows between two batches.
+/// A consistent snapshot of a partition's state and rows, between two batches.
 pub(super) struct PartitionSnapshot<'a> {
     inner: &'a Inner,
     pub(super) state: Arc<State>,
@@ -77,7 +77,7 @@ impl PartitionSnapshot<'_> {
         })
     }
 
-    /// Looks at the span's first keys that have a row in one of the spaces. The rest may lie in the next partition.
+    /// Visits the span's first keys that have a row in one of the spaces. The rest may lie in the next partition.
     fn page<T>(
         &self,
         spaces: &[Space],
@@ -129,7 +129,7 @@ impl PartitionSnapshot<'_> {
 impl Partition {
     pub(super) fn moment(&self) -> Result<PartitionSnapshot<'_>, StoreError> {
         let inner = &*self.inner;
-        // Before the lock too: a snapshot that is being read holds it for long.
+        // Check before locking too: a snapshot install holds the lock for a long time.
         inner.serving()?;
         let _one = inner.applying();
         Ok(PartitionSnapshot {
@@ -139,7 +139,7 @@ impl Partition {
         })
     }
 
-    /// What it knows of its global table at this moment.
+    /// The partition's current global table state.
     #[must_use]
     pub fn sharing(&self) -> Sharing {
         self.inner.state().head.sharing.clone()
@@ -172,7 +172,7 @@ impl Partition {
         Ok(page)
     }
 
-    /// A page of items, and of deletes that still have their marks.
+    /// A page of items, and of deletes that still have their tombstones.
     ///
     /// # Errors
     /// When the span begins elsewhere, or the store failed.
@@ -183,7 +183,7 @@ impl Partition {
             })
     }
 
-    /// A page of marks, with their times.
+    /// A page of tombstones, with their timestamps.
     ///
     /// # Errors
     /// As `versions`.
@@ -235,7 +235,7 @@ impl Partition {
         Ok(is_own && number - 1 > here.number())
     }
 
-    /// One item in strong mode.
+    /// Reads an item's Paxos state in strong mode.
     ///
     /// # Errors
     /// When the key belongs elsewhere, or the store failed.

@@ -1,10 +1,10 @@
-//! Stretches of keys. They mean the same in every region, however its partitions are cut.
+//! Key ranges. They mean the same in every region, whatever its partition boundaries.
 
 use serde::{Deserialize, Serialize};
 
 use crate::spec::{HashRange, ItemKey};
 
-/// Keys that follow each other; never empty.
+/// A non-empty key range.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
     pub(super) from: ItemKey,
@@ -12,12 +12,12 @@ pub struct Span {
     pub(super) to: Option<ItemKey>,
 }
 
-/// Something about the first keys of a span.
+/// One page of results from the start of a key range.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyPage<T> {
     /// In the order of the keys.
     pub found: Vec<T>,
-    /// What was not looked at.
+    /// The unread remainder of the range.
     pub rest: Option<Span>,
 }
 
@@ -56,7 +56,7 @@ impl Span {
         })
     }
 
-    /// Its part that a partition has.
+    /// The intersection with a partition's hash range.
     pub(super) fn within(&self, range: HashRange) -> Option<Span> {
         let own = Span::from(range);
         let to = [self.to.clone(), own.to].into_iter().flatten().min();

@@ -1,4 +1,4 @@
-//! With whom a partition shares its items, and how far each of them is. Pure.
+//! A partition's peer regions, and the replication progress of each. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,56 +9,56 @@ use super::version::{Lineage, MemberId, Stamp, Time};
 use crate::changes::Sequence;
 use crate::spec::HashRange;
 
-/// What becomes of this region's own writes.
+/// How this region handles local writes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stance {
-    /// They stay here.
+    /// Writes are not replicated.
     #[default]
     Apart,
-    /// They go to the peers.
+    /// Writes are replicated to the peers.
     Open,
-    /// They are refused: the replica is about to be deleted.
+    /// Writes are refused: the replica is about to be deleted.
     Closed,
 }
 
-/// What all partitions of a table go by. The default is that of a table in one region.
+/// The replication plan that all partitions of a table follow. The default is that of a table in one region.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
     /// This region's replica.
     pub own: MemberId,
-    /// The others.
+    /// The other regions' replicas.
     pub peers: BTreeSet<MemberId>,
-    /// How many have left.
+    /// The number of replicas that have left.
     pub departed: usize,
     /// Whether a write needs a second region.
     pub is_strong: bool,
-    /// What becomes of own writes.
+    /// How local writes are handled.
     pub stance: Stance,
 }
 
-/// What another region still has to get from a partition.
+/// The data that a partition still has to send to another region.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Peer {
-    /// The queue from here on.
+    /// The first queue entry that the peer lacks.
     pub sent: Sequence,
-    /// The items and marks of these keys.
+    /// The key range whose items and tombstones remain to be backfilled.
     pub copy: Option<Span>,
 }
 
-/// What a partition knows of its global table.
+/// A partition's global table replication state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sharing {
-    /// Of the plan, so that a late word of an older one does nothing.
+    /// The plan's revision, so that a delayed older plan is ignored.
     pub revision: u64,
     /// The plan.
     pub plan: Plan,
-    /// How far each peer is.
+    /// Each peer's replication progress.
     pub peers: BTreeMap<MemberId, Peer>,
     /// Every later write has a stamp above this.
     pub clock: Time,
     /// Every region has every write with a stamp below this.
     pub horizon: Time,
-    /// No mark below this is left.
+    /// No tombstone below this is left.
     pub swept: Time,
     /// The oldest row of the queue that is stored.
     pub(super) first: Sequence,
@@ -73,7 +73,7 @@ impl Sharing {
         self.revision > 0
     }
 
-    /// Whether a plan of that revision is news.
+    /// Whether the partition has yet to apply this plan.
     #[must_use]
     pub fn lacks(&self, revision: u64, plan: &Plan) -> bool {
         revision > self.revision && *plan != self.plan
@@ -113,7 +113,7 @@ impl Sharing {
             && here.is_none_or(|here| rank(stamp, lineage) > rank(here.0, &here.1))
     }
 
-    /// Takes a plan. `all` is what a copy covers; none when the partition is empty.
+    /// Applies a replication plan. `all` is the key range of a backfill; none when the partition is empty.
     pub(super) fn follow(&mut self, revision: u64, plan: Plan, all: Option<&Span>) {
         // A lost member may have reached some peers and not others: all of them get everything again.
         let copies_again = plan.departed != self.plan.departed;

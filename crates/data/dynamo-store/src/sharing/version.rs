@@ -26,18 +26,18 @@ impl Time {
 /// When and where an item was written. An item from before its table was global has the lowest.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Stamp {
-    /// When.
+    /// The hybrid clock time of the write.
     pub time: Time,
-    /// Where.
+    /// The replica that made the write.
     pub member: MemberId,
 }
 
-/// Names one attempt to write an item in strong mode.
+/// A Paxos ballot: one attempt to write an item in strong mode.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Ballot {
-    /// Above all that its member had heard of.
+    /// The round number, higher than any that the proposer had seen.
     pub round: u64,
-    /// Whose.
+    /// The proposer.
     pub member: MemberId,
 }
 
@@ -60,7 +60,7 @@ impl Lineage {
         self.writers.get(&COUNTER).map_or(0, |count| count.round)
     }
 
-    /// Gives it the next number.
+    /// Increments the lineage's write counter.
     pub fn count_write(&mut self) {
         self.writers.entry(COUNTER).or_default().round += 1;
     }
@@ -69,11 +69,11 @@ impl Lineage {
 /// One version of an item.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Version {
-    /// Which item.
+    /// The item's key.
     pub key: ItemKey,
     /// Orders versions in eventual mode.
     pub stamp: Stamp,
-    /// Orders them in strong mode.
+    /// Orders versions in strong mode.
     pub lineage: Lineage,
     /// The item; none when it is deleted.
     pub image: Option<Image>,
@@ -90,24 +90,24 @@ impl Version {
 pub struct Queued {
     /// When it was made, by this region's own clock.
     pub at_ms: u64,
-    /// What it made.
+    /// The version that the write produced.
     pub version: Version,
 }
 
-/// What is stored of a ballot until it, or a later one, is known to be chosen.
+/// The acceptor's stored state for a ballot, kept until it or a later one is known to be chosen.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Vote {
     pub(super) promised: Ballot,
     pub(super) accepted: Option<Version>,
 }
 
-/// One item in strong mode, at one moment.
+/// A snapshot of one item's Paxos state in strong mode.
 #[derive(Debug, Clone)]
 pub struct Register {
     /// No lower ballot is accepted.
     pub promised: Ballot,
     /// The version of the highest ballot that was accepted or is known to be chosen.
     pub accepted: Version,
-    /// Of the version that readers see.
+    /// The lineage of the version that readers see.
     pub chosen: Lineage,
 }

@@ -1,4 +1,4 @@
-//! A crash at any step: what is on disk is what one mark says, and applying the rest again gives the same rows.
+//! After a crash at any step, the disk matches one applied log position, and replaying the rest gives the same rows.
 
 use std::path::Path;
 

@@ -8,7 +8,7 @@ fn add() -> WriteOp {
     update("p", 1, "ADD n :n", r#"{":n":{"N":"1"}}"#)
 }
 
-/// Evaluates and expects, as a leader does; the effect is not applied.
+/// Evaluates a write and registers it as in flight, as a leader does. The effect is not applied.
 fn follow(
     partition: &Partition,
     epoch: u64,

@@ -13,7 +13,7 @@ pub(crate) const INDEX: TableKey = TableKey(8);
 pub(crate) const LOCAL: u16 = 1;
 pub(crate) const GLOBAL: u16 = 2;
 
-/// A store in a folder that goes with it.
+/// A store in a temporary folder.
 pub(crate) struct Home {
     pub(crate) store: Store,
     pub(crate) folder: TempDir,
@@ -52,7 +52,7 @@ pub(crate) fn schema() -> KeySchema {
     KeySchema::of(("pk", ScalarType::S), Some(("sk", ScalarType::N)))
 }
 
-/// A table with a local index on `a`, a global one on `g` and `a`, and expiry by `exp`.
+/// A table with a local index on `a`, a global one on `g` and `a`, and a TTL in `exp`.
 pub(crate) fn base_spec() -> PartitionSpec {
     PartitionSpec {
         table: TABLE,
@@ -142,7 +142,7 @@ pub(crate) fn evaluate(partition: &Partition, op: &WriteOp) -> Result<Evaluated,
     partition.evaluate(1_000, op, &latch)
 }
 
-/// Applies one effect under the next mark.
+/// Applies one effect at the next log position.
 pub(crate) fn apply(partition: &Partition, effect: &[u8]) -> Outcome {
     let mark = partition.mark().unwrap().unwrap_or_default();
     let mark = mark.first_chunk().map_or(0, |m| u64::from_be_bytes(*m)) + 1;

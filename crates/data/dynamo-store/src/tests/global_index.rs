@@ -58,7 +58,7 @@ fn reads_of_the_outbox_begin_behind_its_trims_and_miss_no_later_entry() {
     write(&base, &indexed(1, "g", 1));
     assert_eq!(trim(u64::MAX), Outcome::Applied);
     write(&base, &indexed(2, "g", 1));
-    // Reads that looked below the trim would stumble over this.
+    // A read below the trim point would fail on this row.
     let below = layout::outbox_row(base.id(), 1);
     base.inner.shared.rows.insert(below, "rubbish").unwrap();
     assert_eq!(trim(1), Outcome::Ignored);

@@ -1,4 +1,4 @@
-//! Random writes against a map: items, both kinds of indexes, sizes and expiry are what a recomputation gives.
+//! Random writes against a map: items, both kinds of indexes, sizes and the TTL index are what a recomputation gives.
 
 use std::collections::BTreeMap;
 

@@ -37,7 +37,7 @@ fn a_snapshot_takes_the_place_of_what_is_there() {
         &to,
         &put(r#"{"pk":{"S":"gone"},"sk":{"N":"1"},"a":{"N":"1"},"g":{"S":"g"}}"#),
     );
-    // What follows the snapshot in the stream is not touched.
+    // The bytes after the snapshot in the stream stay unread.
     bytes.extend_from_slice(b"rest");
     let mut stream = bytes.as_slice();
     to.read_snapshot(&mut stream, &mark).unwrap();
@@ -124,7 +124,7 @@ fn a_bad_snapshot_leaves_no_state_and_a_good_one_heals() {
     );
 }
 
-/// A stream that keeps what is on disk each time it is read from.
+/// A stream that captures the on-disk state at each read.
 struct Watched<'a> {
     bytes: &'a [u8],
     folder: &'a Path,

@@ -28,7 +28,7 @@ const OF_PREFIX: [&str; 8] = [
 /// The confinement of one node's engines. Each has a **home**: the folder `NODE/KIND/NAME` that it works in.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Confinement {
-    /// The means in force.
+    /// The active confinement mechanisms.
     pub mechanisms: Mechanisms,
     /// The node's folder, as an absolute path.
     pub node: PathBuf,
@@ -143,7 +143,7 @@ fn add_around(path: PathBuf, hidden: &[PathBuf], to: &mut Vec<PathBuf>) -> io::R
     }
     for entry in fs::read_dir(path)? {
         let inner = entry?.path();
-        // A link upwards would never end.
+        // A symlink to an ancestor would recurse forever.
         if real(&inner).is_some_and(|inner| !target.starts_with(inner)) {
             add_around(inner, hidden, to)?;
         }

@@ -9,7 +9,7 @@ use landlock::{
 
 use super::{DEVICES, Sandbox};
 
-/// The newest version whose rights are used. An older kernel enforces those that it knows.
+/// The newest Landlock ABI whose permissions are used. An older kernel enforces those that it knows.
 const NEWEST: ABI = ABI::V9;
 /// Version 1 refuses every rename from one folder to another, which databases need.
 const VERSION_MIN: u8 = 2;
@@ -23,7 +23,7 @@ fn deny_all(signals_outside: bool) -> Result<RulesetCreated, RulesetError> {
         .create()
 }
 
-/// Shuts this process out of all files. Returns the version that did it, or 0.
+/// Denies this process all file access. Returns the Landlock ABI version that enforced it, or 0.
 pub(super) fn try_version() -> u8 {
     match deny_all(false)
         .and_then(RulesetCreated::restrict_self)

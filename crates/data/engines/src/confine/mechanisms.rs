@@ -1,4 +1,4 @@
-//! The means of confinement that a host grants, found by trying them.
+//! Probes which confinement mechanisms a host supports.
 
 use std::io;
 use std::path::Path;
@@ -18,7 +18,7 @@ const LANDLOCK_FILES: u8 = 3;
 const LANDLOCK_SIGNALS: u8 = 6;
 const LANDLOCK_SOCKETS: u8 = 9;
 
-/// The means that are in force. "No new privileges" always is.
+/// The active confinement mechanisms. "No new privileges" is always set.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mechanisms {
     /// Each resource has a user id of its own.
@@ -34,7 +34,7 @@ pub struct Mechanisms {
 }
 
 impl Mechanisms {
-    /// Has a guard try each of them on itself. Changes nothing on the host. Blocks for some milliseconds.
+    /// Has a guard try each confinement mechanism on itself. Changes nothing on the host. Blocks for some milliseconds.
     ///
     /// # Errors
     /// If the guard cannot be run.
@@ -42,7 +42,7 @@ impl Mechanisms {
         Ok(serde_json::from_str(&said_by(&mut guard.probe())?)?)
     }
 
-    /// Tries each of them on this process, which is of no use afterwards.
+    /// Tries each mechanism on this process, which is unusable afterwards.
     pub(crate) fn try_all() -> Mechanisms {
         let can_add_users = Path::new("/usr/sbin/useradd").exists()
             && access("/etc/passwd", AccessFlags::W_OK).is_ok();
@@ -67,7 +67,7 @@ impl Mechanisms {
         }
     }
 
-    /// The name of each means, and whether it is in force.
+    /// The name of each mechanism, and whether it is in force.
     #[must_use]
     pub fn named(self) -> [(&'static str, bool); 6] {
         [

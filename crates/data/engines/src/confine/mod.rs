@@ -1,9 +1,9 @@
 //! Keeps an engine from everything that is not its own (`docs/confinement.md`).
 //!
-//! A node finds out once which [`Means`] the kernel grants it. Its [`Confinement`] then gives each guard a sandbox.
+//! A node finds out once which [`Mechanisms`] the kernel grants it. Its [`Confinement`] then gives each guard a sandbox.
 //!
 //! Invariants
-//! - A guard applies all means that it is told, or starts nothing.
+//! - A guard applies all requested mechanisms, or starts nothing.
 //! - The guard stays outside of Landlock's domain and of the seccomp filter.
 //! - Nothing here knows which engine runs.
 

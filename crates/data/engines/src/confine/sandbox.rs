@@ -1,4 +1,4 @@
-//! The bounds of one guarded command.
+//! The sandbox of one guarded command.
 
 use std::io;
 use std::path::PathBuf;
@@ -10,7 +10,7 @@ use super::{Mechanisms, file_rules, system_calls};
 /// The only devices that an engine opens.
 pub(crate) const DEVICES: [&str; 4] = ["/dev/null", "/dev/zero", "/dev/random", "/dev/urandom"];
 
-/// The paths that a command may reach, and the means that keep it to them. Paths that do not exist are left out.
+/// The paths that a command may reach, and the mechanisms that keep it to them. Paths that do not exist are left out.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Sandbox {
     pub(crate) mechanisms: Mechanisms,

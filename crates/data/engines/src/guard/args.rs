@@ -4,7 +4,7 @@
 //! `[--root DIR [--show DIR]… [--beside DIR --at DIR]]`
 //! `[--confine MEANS [--signals any] [--own DIR]… [--shared DIR]… [--programs PATH]…] [--watch no] -- PROGRAM ARG…`
 //!
-//! `guard --probe` prints the means of confinement that work.
+//! `guard --probe` prints the confinement mechanisms that work.
 
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
@@ -14,7 +14,7 @@ use crate::root::{Beside, MountView};
 
 pub(super) const PROBE: &str = "--probe";
 
-/// What the guard is told when it is started.
+/// The guard's command-line arguments.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct GuardArgs {
     /// User and group to become before the engine starts.
@@ -29,9 +29,9 @@ pub(super) struct GuardArgs {
     pub(super) lease_ns: Option<u64>,
     /// The file system that the engine sees; none when it is the host's.
     pub(super) view: Option<MountView>,
-    /// The bounds of the engine; none if it is not confined.
+    /// The engine's sandbox; none if it is not confined.
     pub(super) sandbox: Option<Sandbox>,
-    /// Whether the command takes this process's place, and nobody watches it: for one that only prints something.
+    /// Whether to exec the command without supervision, for one that only prints something.
     pub(super) unwatched: bool,
     /// The engine's program and arguments.
     pub(super) command: Vec<OsString>,

@@ -46,15 +46,15 @@ impl GuardProgram {
         GuardProgram::new("/proc/self/exe", [OsString::from("guard")])
     }
 
-    /// A command that prints the means of confinement that work.
+    /// A command that prints the confinement mechanisms that work.
     pub(crate) fn probe(&self) -> process::Command {
         let mut command = process::Command::new(&self.program);
         command.args(&self.args).arg(PROBE);
         command
     }
 
-    /// A command that enters a root and runs a program there as the account. It prints what the program prints, and is the
-    /// program by then: nothing watches it.
+    /// A command that enters a root and runs a program there as the account. The guard execs the program, so nothing supervises
+    /// it.
     pub(crate) fn run_inside(
         &self,
         account: &EngineAccount,
@@ -86,9 +86,9 @@ pub enum Signal {
     Interrupt,
     /// SIGQUIT: stop at once; the next start recovers.
     Quit,
-    /// SIGTERM: stop in order.
+    /// SIGTERM: shut down gracefully.
     Terminate,
-    /// SIGUSR1: look at the files that give orders.
+    /// SIGUSR1: check for signal files.
     User1,
 }
 
@@ -208,7 +208,7 @@ impl GuardedCommand<'_> {
 #[derive(Debug)]
 pub struct Guarded {
     child: Child,
-    /// The way to tell the guard something.
+    /// The pipe for commands to the guard.
     pub(crate) pipe: GuardPipe,
     /// The engine's first process; `None` when it was not started, which the exit tells more about.
     pub(crate) engine_pid: Option<u32>,
@@ -229,7 +229,7 @@ impl Guarded {
     }
 }
 
-/// The right to learn a guard's exit.
+/// A handle for awaiting a guard's exit.
 #[derive(Debug)]
 pub(crate) struct GuardWait(Child);
 
@@ -287,7 +287,7 @@ pub enum GuardExit {
     NotStarted,
     /// Another guard holds the lock.
     Locked,
-    /// The node asked for it.
+    /// Killed at the node's request.
     Killed,
     /// The guard itself was killed; processes may be left.
     GuardLost,

@@ -1,4 +1,4 @@
-//! What the node tells the guard while the engine runs: one command a line.
+//! The node's commands to a running guard, one per line.
 //!
 //! `lease NS` (absolute `CLOCK_BOOTTIME`), `lease none`, `signal NAME`, `kill`.
 
@@ -48,8 +48,7 @@ pub(super) struct CommandReader {
 }
 
 impl CommandReader {
-    /// Takes the next bytes; returns the commands that they complete. Lines that are none are
-    /// dropped.
+    /// Takes the next bytes; returns the commands that they complete. Invalid lines are dropped.
     pub(super) fn take(&mut self, bytes: &[u8]) -> Vec<Command> {
         let mut commands = Vec::new();
         for byte in bytes {

@@ -1,4 +1,4 @@
-//! The guard's life: prepare, start the engine, watch, kill, say why.
+//! The guard's lifecycle: prepare, start the engine, supervise it, kill it, and report why.
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
@@ -63,7 +63,7 @@ fn refuse(why: &str) -> ExitCode {
     ExitCode::from(EXIT_NOT_STARTED)
 }
 
-/// Has the command take this process's place; returns only when that fails.
+/// Execs the command; returns only on failure.
 fn run_in_place(args: &GuardArgs) -> io::Error {
     let Some((program, rest)) = args.command.split_first() else {
         return io::Error::from(io::ErrorKind::InvalidInput);
@@ -116,7 +116,7 @@ struct Guard {
     _lock: Option<File>,
 }
 
-/// What made the guard stop watching.
+/// Why the guard stopped supervising.
 enum Verdict {
     LeaseLapsed,
     NodeGone,
@@ -153,7 +153,7 @@ impl Guard {
         prctl::set_child_subreaper(true)?;
 
         let lock = args.lock.as_deref().map(take_lock).transpose()?;
-        // Opened before the account changes: the right to write is checked at opening.
+        // Opened before the account changes: write permission is checked at opening.
         let group = args
             .cgroup
             .as_deref()
@@ -265,7 +265,7 @@ impl Guard {
 
     fn set_timer(&self, at_ns: Option<u64>) {
         let _ = match at_ns {
-            // Zero would disarm the timer; the deadline itself is looked at after every event.
+            // Zero would disarm the timer; the deadline itself is checked after every event.
             Some(ns) => {
                 let ns = i64::try_from(ns.max(1)).unwrap_or(i64::MAX);
                 let at = TimeSpec::new(ns / 1_000_000_000, ns % 1_000_000_000);

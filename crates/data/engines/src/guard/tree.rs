@@ -16,7 +16,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, getpid};
 
-/// The pause between two rounds of killing grows from the first to the second.
+/// Bounds of the backoff between rounds of killing.
 const ROUND_PAUSE_MIN: Duration = Duration::from_millis(1);
 const ROUND_PAUSE_MAX: Duration = Duration::from_millis(50);
 

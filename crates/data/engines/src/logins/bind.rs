@@ -1,21 +1,21 @@
-//! The two messages of LDAP that the desk knows (RFC 4511, 4.2): a simple bind, and its answer. In BER, of which clients use
-//! definite lengths here.
+//! The two messages of LDAP that the login server supports (RFC 4511, 4.2): a simple bind, and its answer. In BER, of which
+//! clients use definite lengths here.
 
-/// What a client asks.
+/// An LDAP request.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Request<'a> {
-    /// Whether this name comes with this password.
+    /// A simple bind, which checks a name and password.
     Bind {
         /// The message's number, as it came.
         id: &'a [u8],
         name: &'a [u8],
         password: &'a [u8],
     },
-    /// Anything else: the client says good-bye, or speaks of what there is not.
+    /// Any other request: an unbind, or an unsupported operation.
     Other,
 }
 
-/// How a bind comes out.
+/// The result of a bind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outcome {
     Success = 0,
@@ -45,7 +45,7 @@ pub(super) fn message_bytes(bytes: &[u8]) -> Result<Option<usize>, ()> {
 /// Reads one whole message.
 ///
 /// # Errors
-/// `()` when it is none.
+/// `()` when the message is malformed.
 pub(super) fn read(message: &[u8]) -> Result<Request<'_>, ()> {
     let (content, _) = element(message, SEQUENCE)?;
     let (id, rest) = element(content, INTEGER)?;
@@ -96,7 +96,7 @@ fn element(bytes: &[u8], tag: u8) -> Result<(&[u8], &[u8]), ()> {
     rest[taken..].split_at_checked(length).ok_or(())
 }
 
-/// A length and how many bytes say it; none when they are not all there.
+/// Parses a BER length, and returns it with its encoded size; none if it is incomplete.
 fn length(bytes: &[u8]) -> Result<Option<(usize, usize)>, ()> {
     let Some((first, rest)) = bytes.split_first() else {
         return Ok(None);

@@ -1,4 +1,4 @@
-//! The desk itself: takes connections, reads one question after the other, has the judge answer.
+//! The login server: accepts connections, reads LDAP binds, and passes each to the authorization callback.
 
 use std::fmt;
 use std::io;
@@ -16,37 +16,37 @@ use super::{BEFORE_MEMBER, BEFORE_USER};
 use crate::account::EngineAccount;
 use crate::confine::owners;
 
-/// How long a client may take for all that it asks. Engines ask once, and go.
+/// Timeout for a client's entire connection. Engines send one request and disconnect.
 const CLIENT_WAIT: Duration = Duration::from_secs(10);
 /// Tokens have less than two thousand bytes, with those of the longest session.
 const QUESTION_BYTES_MAX: usize = 1 << 16;
-/// Questions that are answered at a time; others wait.
+/// Maximum concurrent clients; others wait.
 const CLIENTS_MAX: usize = 64;
-/// Pause after a connection could not be taken, as when no file can be opened.
+/// Backoff after a failed accept, as when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// What an engine asks: whether `user` may come into `member` with `token`.
+/// An engine's request to check whether `user` may log in to `member` with `token`.
 #[derive(Clone, Copy)]
 pub struct LoginQuestion<'a> {
     /// As the engine's configuration names the member.
     pub member: &'a str,
     /// The user's name, as the client gave it.
     pub user: &'a str,
-    /// What the client sent for a password.
+    /// The password that the client sent.
     pub token: &'a str,
 }
 
 impl fmt::Debug for LoginQuestion<'_> {
-    /// Without the token, which whoever reads it could use.
+    /// Omits the token, which is a credential.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "LoginQuestion({} at {})", self.user, self.member)
     }
 }
 
-/// Answers questions; a refusal has its reason, which goes to the engine's log.
+/// The callback that authorizes a login. A refusal's reason goes to the engine's log.
 pub type Authorizer = Arc<dyn Fn(LoginQuestion<'_>) -> Result<(), String> + Send + Sync>;
 
-/// Where the engines of a node ask.
+/// The loopback LDAP server at which a node's engines verify login tokens.
 pub struct LoginDesk {
     listener: std::net::TcpListener,
     address: SocketAddr,
@@ -57,7 +57,7 @@ impl LoginDesk {
     /// Takes a port of loopback, for engines that run as `account`.
     ///
     /// # Errors
-    /// As the system's.
+    /// Any OS error.
     pub fn open(account: &EngineAccount) -> io::Result<LoginDesk> {
         let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         listener.set_nonblocking(true)?;
@@ -74,10 +74,10 @@ impl LoginDesk {
         self.address.port()
     }
 
-    /// Answers for as long as it is polled. Can be called again.
+    /// Serves login checks for as long as the future is polled. Can be called again.
     ///
     /// # Errors
-    /// As the system's, when the port cannot be listened to.
+    /// The OS error, when listening fails.
     pub async fn answer(&self, authorize: Authorizer) -> io::Result<()> {
         let listener = TcpListener::from_std(self.listener.try_clone()?)?;
         let places = Arc::new(Semaphore::new(CLIENTS_MAX));
@@ -100,7 +100,7 @@ impl LoginDesk {
                 if user
                     .is_some_and(|user| user == account || user == 0 || owners::IDS.contains(&user))
                 {
-                    // One that goes before it has its answer does not want it.
+                    // Errors are ignored: a client that disconnects early needs no response.
                     let _ = tokio::time::timeout(CLIENT_WAIT, serve(client, &authorize)).await;
                 } else {
                     tracing::warn!(

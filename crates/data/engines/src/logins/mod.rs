@@ -1,4 +1,4 @@
-//! Where engines ask whether a user may come in with a token.
+//! The login server (the desk), at which engines verify users' IAM tokens.
 //!
 //! ```text
 //!   client ──TLS──► engine ──bind: user, member, token──► LoginDesk ──► the judge of this node
@@ -9,7 +9,7 @@
 //! processes of the engines' account or root. No engine outlives its node, so the port that an engine was given stays the
 //! desk's for as long as the engine runs.
 //!
-//! Owns the questions' form and who may ask. Must not know what a token is.
+//! Owns the request format and the check of callers. Must not know what a token is.
 
 use std::collections::BTreeSet;
 
@@ -19,29 +19,29 @@ mod peer;
 
 pub use desk::{Authorizer, LoginDesk, LoginQuestion};
 
-/// How a server treats users that come in with tokens.
+/// How a server handles token logins.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum TokenLogins {
-    /// There are none: every user has a password.
+    /// Token logins are disabled: every user has a password.
     #[default]
     Off,
-    /// They are asked for, and the server's program cannot ask: such users are refused.
+    /// Token logins are enabled, but the engine cannot verify tokens, so it refuses those users.
     Refused,
-    /// The server asks this node's desk.
+    /// The server verifies tokens at this node's login server.
     Asked {
-        /// Where.
+        /// The login server's address.
         desk: DeskAddress,
-        /// Those that have passwords though they are members of the role: see `keep_password_users`.
+        /// Users who keep passwords though they are members of the role: see `keep_password_users`.
         password_users: BTreeSet<String>,
     },
 }
 
-/// How one member asks its node's desk.
+/// How one member reaches its node's login server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeskAddress {
     /// The port, on loopback.
     pub port: u16,
-    /// By what the desk knows the member: letters, digits and hyphens.
+    /// The member's name at the login server: letters, digits and hyphens.
     pub member: String,
 }
 

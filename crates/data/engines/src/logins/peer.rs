@@ -1,4 +1,4 @@
-//! Whose process is at the other end of a connection on loopback: the system says it of each socket.
+//! Finds the uid at the other end of a loopback connection, from the kernel's socket table.
 
 use std::fs;
 use std::net::{SocketAddr, SocketAddrV4};

@@ -1,4 +1,4 @@
-//! Has a log that grows give its oldest text back.
+//! Bounds a growing log by discarding its oldest text.
 
 use std::fs::File;
 use std::io;
@@ -8,7 +8,7 @@ use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::unistd::{Whence, lseek};
 
-/// How much of its end a log keeps at least. It has twice as much at most, and what is written between two looks.
+/// Minimum size of the tail that a log keeps. The maximum is twice this, plus the writes between two checks.
 const KEPT_BYTES: u64 = 64 << 20;
 /// The unit of `st_blocks`.
 const BLOCK_BYTES: u64 = 512;
@@ -28,7 +28,7 @@ fn bound_to(log: &File, kept_bytes: u64) -> io::Result<()> {
     cut(log, found.size().saturating_sub(kept_bytes))
 }
 
-/// Gives back what lies before `to`, or nearly all of it.
+/// Frees nearly all disk space before offset `to`, by punching a hole.
 pub(super) fn cut(log: &File, to: u64) -> io::Result<()> {
     let to = to / HOLE_STEP * HOLE_STEP;
     if to <= first(log)? {

@@ -1,4 +1,4 @@
-//! A member's folder of logs, opened in a way that leads nowhere else.
+//! A member's folder of logs, opened without following symlinks.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -25,15 +25,15 @@ const HOURS_BYTES_MAX: u64 = 64 << 10;
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
 )]
 pub enum EngineLog {
-    /// All that PostgreSQL says.
+    /// PostgreSQL's server log.
     Postgres,
-    /// What MariaDB says of itself.
+    /// MariaDB's error log.
     Mariadb,
     /// MariaDB's slow queries.
     SlowQuery,
     /// All statements that MariaDB got.
     General,
-    /// What MariaDB's audit plugin noted.
+    /// MariaDB's audit log.
     Audit,
     /// The log of Redis or Valkey.
     Cache,
@@ -101,11 +101,11 @@ impl LogFolder {
         opened().map_err(self.failed("read", log.file_name()))
     }
 
-    /// Notes when an hour of PostgreSQL's log has ended, and has logs that grew too large give their oldest text back. To be
-    /// called every few seconds, with the time of the wall clock.
+    /// Notes when an hour of PostgreSQL's log has ended, and trims oversized logs. To be called every few seconds, with the time
+    /// of the wall clock.
     ///
     /// # Errors
-    /// [`EngineError::Io`]: the logs that come later have not been looked at.
+    /// [`EngineError::Io`]: the logs that come later were not processed.
     pub fn keep(&self, account: &EngineAccount, now_ms: u64) -> Result<(), EngineError> {
         for log in EngineLog::ALL {
             // The plugin bounds its log itself.
@@ -150,8 +150,8 @@ impl LogFolder {
         Ok(Hours::parse(&String::from_utf8_lossy(&text)))
     }
 
-    /// What lies in the folder of members belongs to the engines' account: no link there, and no pipe, may lead a node
-    /// elsewhere or hold it up. That folder itself may be a link to another disk.
+    /// The members' files belong to the engine account, so no symlink or FIFO there may redirect or block the node. The members'
+    /// folder itself may be a link to another disk.
     fn open_file(&self, name: &str, access: OFlag) -> io::Result<Option<File>> {
         let through = OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
         let folder = through | OFlag::O_DIRECTORY;

@@ -47,7 +47,7 @@ impl Hours {
         self.0.iter().map(line).collect()
     }
 
-    /// What the hours are at this time. Gives back the text of those that are too old.
+    /// Advances the index of hours to this time, and frees the text of expired hours.
     pub(super) fn turned(&self, log: &File, now_ms: u64) -> io::Result<Hours> {
         let found = log.metadata()?;
         let mut hours = self.clone();

@@ -9,7 +9,7 @@ use super::hours::Hours;
 use super::portion::{self, Portion};
 use crate::error::EngineError;
 
-/// A part of a log that is told as a file of its own.
+/// A part of a log that the API lists as a file of its own.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogStretch {
     /// The beginning of its hour, in milliseconds since the Unix epoch; none where a log is one piece.
@@ -22,7 +22,7 @@ pub struct LogStretch {
     pub written_ms: u64,
 }
 
-/// A log as it was at one moment.
+/// An open log, with its extent as of the time of opening.
 #[derive(Debug)]
 pub struct OpenLog {
     file: File,
@@ -71,7 +71,7 @@ impl OpenLog {
         self.found.ino()
     }
 
-    /// What follows `at`, `lines_max` lines at most. A position outside of the part means its beginning.
+    /// Reads at most `lines_max` lines from `at`. A position outside of the part means its beginning.
     ///
     /// # Errors
     /// [`EngineError::Io`].

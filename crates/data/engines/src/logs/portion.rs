@@ -12,7 +12,7 @@ const CHAR_BYTES_MAX: usize = 4;
 /// A piece of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Portion {
-    /// Its text. What is no UTF-8 has been replaced.
+    /// The text, with invalid UTF-8 replaced.
     pub text: String,
     /// Where the text ends in the log.
     pub end: u64,
@@ -20,7 +20,7 @@ pub struct Portion {
     pub more: bool,
 }
 
-/// What lies between `at` and `to`, from the beginning on.
+/// Reads the first lines between `at` and `to`.
 pub(super) fn from(log: &File, at: u64, to: u64, lines_max: Option<usize>) -> io::Result<Portion> {
     let bytes = read(log, at, to)?;
     let is_all = at + length(&bytes) >= to;

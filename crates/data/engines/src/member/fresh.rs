@@ -5,8 +5,8 @@
 //!   ROOT/fresh/member.json    there once the copy is to replace the present one
 //! ```
 //!
-//! Invariant: the present copy goes only when the fresh one is whole and marked. From its marker on the replacement goes on
-//! wherever it was cut short.
+//! Invariant: the current copy is removed only when the fresh one is complete and has its marker. From then on, an interrupted
+//! replacement resumes.
 
 use std::fs;
 use std::io;
@@ -19,10 +19,10 @@ use crate::error::EngineError;
 use crate::image::bytes_below;
 
 impl MemberPaths {
-    /// Makes an empty place for a fresh copy. A server may run on the present one.
+    /// Makes an empty folder for a fresh copy. A server may run on the present one.
     ///
     /// # Errors
-    /// [`EngineError::NoRoomBeside`] where the file system has no room for another copy of this size; [`EngineError::Io`].
+    /// [`EngineError::NoSpaceBeside`] where the file system has no space for another copy of this size; [`EngineError::Io`].
     pub fn prepare_fresh(&self, account: &EngineAccount) -> Result<MemberPaths, EngineError> {
         self.discard_fresh()?;
         let failed = || EngineError::io(format!("remove {}", self.copying().display()));
@@ -37,7 +37,7 @@ impl MemberPaths {
         Ok(fresh)
     }
 
-    /// Removes a fresh copy, whole or not.
+    /// Removes a fresh copy, complete or not.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -84,7 +84,7 @@ impl MemberPaths {
         Ok(true)
     }
 
-    /// Makes an empty place for a copy on its way to an archive, or from there. A server may run on the present one.
+    /// Creates an empty staging folder for a backup or restore. A server may run on the current data.
     ///
     /// # Errors
     /// As [`MemberPaths::prepare_fresh`].
@@ -94,7 +94,7 @@ impl MemberPaths {
         self.prepare_passage(account)
     }
 
-    /// As [`MemberPaths::prepare_image`], for a copy that only passes through, and needs no room.
+    /// As [`MemberPaths::prepare_image`], for a copy that is only streamed, and needs no disk space.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -107,7 +107,7 @@ impl MemberPaths {
         Ok(image)
     }
 
-    /// Removes such a copy.
+    /// Removes the staging copy of a backup or restore.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -116,7 +116,7 @@ impl MemberPaths {
         durable::remove_tree(&self.image()).map_err(failed)
     }
 
-    /// Puts the copy that lies there, which must be durable, in the place of the present data. No server may run on either.
+    /// Replaces the current data with the staging copy, which must be durable. No server may run on either.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -128,8 +128,8 @@ impl MemberPaths {
         self.discard_image()
     }
 
-    /// The present copy stays until the other one is whole, so both must fit. A disk that runs full would stop the server
-    /// that runs on the present one.
+    /// The present copy stays until the other one is complete, so both must fit. A disk that runs full would stop the server that
+    /// runs on the present one.
     pub(super) fn require_space(&self) -> Result<(), EngineError> {
         let data = self.data();
         let needed = bytes_below(&data) + RESERVE_BYTES;
@@ -147,7 +147,7 @@ impl MemberPaths {
     }
 }
 
-/// What stays free beside two copies.
+/// Space that must stay free besides the two copies.
 const RESERVE_BYTES: u64 = 128 << 20;
 
 #[cfg(test)]

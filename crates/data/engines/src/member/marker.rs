@@ -1,4 +1,4 @@
-//! What a member's folder is: which resource, which life of it, and what it last ran as.
+//! The marker file that identifies a member's folder: its resource, incarnation and last role.
 //!
 //! `member.json` is `{"format":"quorate-member","version":1,"member":{…},"checksum":"…"}`; the
 //! checksum is FNV-1a of the member as this version writes it. It is replaced whole, so a crash
@@ -19,7 +19,7 @@ use crate::folder::fnv1a;
 const FORMAT: &str = "quorate-member";
 const VERSION: u32 = 1;
 
-/// What a member ran as.
+/// The role in which a member last ran.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MemberRole {
@@ -36,11 +36,11 @@ pub enum MemberRole {
 pub struct MemberMarker {
     /// The id of the resource that the data belongs to.
     pub resource: String,
-    /// Tells this life of the resource's name from an earlier one, deleted since.
+    /// Distinguishes this resource from a deleted one with the same name.
     pub incarnation: String,
     /// The epoch that it last ran in.
     pub epoch: Epoch,
-    /// What it last ran as.
+    /// The member's last role.
     pub role: MemberRole,
 }
 

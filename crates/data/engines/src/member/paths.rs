@@ -30,7 +30,7 @@ use crate::strays;
 /// The longest name that PostgreSQL puts in its socket's folder.
 const SOCKET_NAME: &str = ".s.PGSQL.65535";
 
-/// What stands in a member's data folder.
+/// The state of a member's data folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DataState {
     /// Nothing: make one with `initdb` or a base backup.
@@ -58,7 +58,7 @@ impl MemberPaths {
         Ok(MemberPaths { folder })
     }
 
-    /// What all engines' folders have.
+    /// The layout that all engines' folders share.
     pub fn folder(&self) -> &EngineFolder {
         &self.folder
     }
@@ -75,7 +75,7 @@ impl MemberPaths {
         self.root().join("data")
     }
 
-    /// Bytes that the database takes: its tables and indexes, without its log and what queries put aside.
+    /// Bytes that the database takes: its tables and indexes, without its log and temporary files.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -104,7 +104,7 @@ impl MemberPaths {
             || self.data().join("backup_label").exists()
     }
 
-    /// Where a base backup grows until it is whole.
+    /// The folder of a base backup in progress.
     #[must_use]
     pub fn copying(&self) -> PathBuf {
         self.root().join("data.copying")
@@ -131,7 +131,7 @@ impl MemberPaths {
         self.root().join("upgrade")
     }
 
-    /// Where replaced data waits for its removal: under its own name it would look whole when that is cut short.
+    /// The folder to which replaced data moves before removal. Under its own name, half-removed data would seem complete.
     pub(super) fn condemned(&self) -> PathBuf {
         self.root().join("data.removing")
     }
@@ -160,13 +160,13 @@ impl MemberPaths {
         self.folder.socket()
     }
 
-    /// What the server shows to its clients.
+    /// The server's TLS certificate files.
     #[must_use]
     pub fn server_tls(&self) -> TlsFiles {
         self.folder.sql_server_tls()
     }
 
-    /// What this member shows to the server that it copies and follows.
+    /// This member's TLS client certificate files, for base backups and replication.
     #[must_use]
     pub fn client_tls(&self) -> TlsFiles {
         self.folder.tls("client")
@@ -187,7 +187,7 @@ impl MemberPaths {
         self.folder.prepare(account)
     }
 
-    /// Makes ready for a start: no process of an earlier run, no file that would make a server believe in one.
+    /// Prepares for a start: clears an earlier run's processes and stale PID files.
     pub async fn clear(&self, account: &EngineAccount) -> Result<(), EngineError> {
         self.folder.prepare_socket(account)?;
         // The process ids in these files may belong to anybody by now.
@@ -219,7 +219,7 @@ impl MemberPaths {
         self.client_tls().write(account, pem)
     }
 
-    /// What stands in the data folder.
+    /// The state of the data folder.
     #[must_use]
     pub fn data_state(&self) -> DataState {
         if !self.data().join("PG_VERSION").is_file() {

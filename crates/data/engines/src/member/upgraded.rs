@@ -5,8 +5,8 @@
 //!   ROOT/upgrade/member.json    there once the copy is whole; its incarnation is one that the catalog does not know yet
 //! ```
 //!
-//! The catalog says which copy counts: from the transaction on that gives the member that incarnation it is this one, before
-//! that the present one. So a crash at any moment leaves the one or the other.
+//! The catalog says which copy counts: from the transaction on that gives the member that incarnation it is this one, before that
+//! the present one. So a crash at any time leaves the one or the other.
 
 use std::fs;
 
@@ -17,10 +17,10 @@ use crate::durable;
 use crate::error::EngineError;
 
 impl MemberPaths {
-    /// Makes an empty place for such a copy. A server may run on the present one.
+    /// Creates an empty folder for the upgraded copy. A server may run on the current data.
     ///
     /// # Errors
-    /// [`EngineError::NoRoomBeside`] where the file system has no room for another copy of this size; [`EngineError::Io`].
+    /// [`EngineError::NoSpaceBeside`] where the file system has no space for another copy of this size; [`EngineError::Io`].
     pub fn prepare_upgrade(&self, account: &EngineAccount) -> Result<MemberPaths, EngineError> {
         self.discard_upgrade()?;
         self.require_space()?;
@@ -29,13 +29,13 @@ impl MemberPaths {
         Ok(place)
     }
 
-    /// Whether there is such a copy, whole or not.
+    /// Whether an upgraded copy exists, complete or not.
     #[must_use]
     pub fn has_upgrade(&self) -> bool {
         self.upgrade().exists()
     }
 
-    /// Removes it.
+    /// Removes the upgraded copy.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -49,8 +49,8 @@ impl MemberPaths {
         durable::remove_tree(&self.upgrade()).map_err(failed())
     }
 
-    /// Puts the copy in the place of the present one if it is whole and of this incarnation. No server may run on either.
-    /// What is cut short goes on with [`MemberPaths::take_fresh`].
+    /// Puts the copy in the place of the present one if it is complete and of this incarnation. No server may run on either. An
+    /// interrupted replacement resumes with [`MemberPaths::take_fresh`].
     ///
     /// # Errors
     /// [`EngineError::Io`], [`EngineError::Unexpected`]: do it again.

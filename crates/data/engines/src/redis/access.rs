@@ -1,4 +1,4 @@
-//! Accounts and their rights: the ACL file of a server.
+//! Accounts and their permissions: the ACL file of a server.
 //!
 //! Invariants
 //! - No password stands in it, only SHA-256 digests.
@@ -20,7 +20,7 @@ const RESTRICTED: &str = "-acl|deluser -acl|load -acl|save -acl|setuser -bgrewri
     -cluster|flushslots -cluster|forget -cluster|meet -cluster|replicate -cluster|reset -cluster|saveconfig \
     -cluster|set-config-epoch -cluster|setslot";
 
-/// The same of later versions, which move slots by themselves. A server refuses names that it does not know.
+/// Further restricted commands of later versions, which move slots by themselves. A server refuses names that it does not know.
 const RESTRICTED_SINCE: [(RedisFlavour, [u32; 2], &str); 2] = [
     (
         RedisFlavour::Redis,
@@ -34,7 +34,7 @@ const RESTRICTED_SINCE: [(RedisFlavour, [u32; 2], &str); 2] = [
     ),
 ];
 
-/// The rights that Redis's documentation lists for Sentinel, but for PUBLISH: clients that subscribe to `*` would hear it.
+/// The permissions that Redis's documentation lists for Sentinel, but for PUBLISH: clients that subscribe to `*` would hear it.
 const SENTINEL_PERMISSIONS: &str = "allchannels +multi +slaveof +replicaof +ping +exec +subscribe +config|rewrite +role \
     +info +client|setname +client|kill +script|kill";
 
@@ -43,11 +43,11 @@ const SENTINEL_PERMISSIONS: &str = "allchannels +multi +slaveof +replicaof +ping
 pub struct ClientUser {
     /// The name that AUTH takes.
     pub name: String,
-    /// The user's rights, in Redis's ACL language, without passwords.
+    /// The user's permissions, in Redis's ACL language, without passwords.
     pub access: String,
     /// SHA-256 digests of its passwords, in hexadecimal digits.
     pub password_digests: Vec<String>,
-    /// Whether it comes in without a password.
+    /// Whether it logs in without a password.
     pub no_password: bool,
 }
 
@@ -102,7 +102,7 @@ impl Accounts {
     }
 }
 
-/// The ACL rules that take rights from the clients of such a server.
+/// The ACL rules that take permissions from the clients of such a server.
 fn restricted(install: &RedisInstall) -> String {
     let mut all = RESTRICTED.to_owned();
     for (flavour, since, commands) in RESTRICTED_SINCE {

@@ -1,4 +1,4 @@
-//! Questions and orders to a server: over its Unix socket, or over TCP to a server of another node.
+//! A Redis client: over its Unix socket, or over TCP to a server of another node.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -34,7 +34,7 @@ enum Way {
     Tls(Box<TlsWay>),
 }
 
-/// A server that talks TLS alone, and only to who trusts the region.
+/// Connection settings for a TLS-only server, verified against the region's CA.
 struct TlsWay {
     at: SocketAddr,
     login: RedisConnectionInfo,
@@ -167,7 +167,7 @@ impl RedisClient {
         answer.map_err(EngineError::redis(doing))
     }
 
-    /// Lets go of the kept connection after an answer that shows it to be broken.
+    /// Drops the cached connection if the result shows that it is broken.
     async fn forget_broken<T>(&self, answer: &Result<T, RedisError>) {
         if let Err(e) = answer
             && (e.is_io_error() || e.is_unrecoverable_error())
@@ -238,7 +238,7 @@ impl RedisClient {
     /// [`EngineError::Redis`].
     pub async fn info(&self) -> Result<ServerInfo, EngineError> {
         let command = command(&["INFO"]);
-        // Sentinel has a server cut its clients when roles change: the kept connection may be one that was.
+        // Sentinel disconnects a server's clients when roles change, so the cached connection may be dead.
         let text: Result<String, RedisError> = match self.try_ask(&command).await {
             Err(e) if e.is_io_error() || e.is_unrecoverable_error() => self.try_ask(&command).await,
             answer => answer,

@@ -1,4 +1,4 @@
-//! What a server of a cluster tells of it by CLUSTER NODES.
+//! Parses the output of CLUSTER NODES.
 //!
 //! Source of the format: the page of CLUSTER NODES in Redis's documentation. A line that cannot be read makes the whole
 //! answer one that cannot be: a node that is overlooked would be one whose slots seem to be nobody's.
@@ -40,15 +40,15 @@ pub struct ClusterNode {
     pub address: Option<SocketAddr>,
     /// Whether it is the server that was asked.
     pub myself: bool,
-    /// Whether it leads: with or without slots.
+    /// Whether the node is a primary, with or without slots.
     pub leads: bool,
-    /// Whether it is still being met: its name and role are not known.
+    /// Whether the node is still in the handshake, so that its id and role are unknown.
     pub handshake: bool,
-    /// Whether the server that was asked holds it for gone (`fail?`).
+    /// Whether the queried server considers the node down (`fail?`).
     pub suspected: bool,
-    /// Whether most primaries hold it for gone (`fail`).
+    /// Whether a majority of primaries considers the node down (`fail`).
     pub failed: bool,
-    /// Of a replica: whom it follows.
+    /// For a replica, its primary.
     pub follows: Option<ClusterNodeId>,
     /// The epoch at which it came to its slots; its primary's, of a replica.
     pub config_epoch: u64,
@@ -56,9 +56,9 @@ pub struct ClusterNode {
     pub linked: bool,
     /// Its slots: first and last of each range, both included.
     pub slots: Vec<(u16, u16)>,
-    /// Slots that are on their way to another node. Only the server that was asked tells of its own.
+    /// Slots migrating to another node. Reported only for the queried server itself.
     pub migrating: Vec<(u16, ClusterNodeId)>,
-    /// Slots that are on their way here.
+    /// Slots being imported from another node.
     pub importing: Vec<(u16, ClusterNodeId)>,
 }
 

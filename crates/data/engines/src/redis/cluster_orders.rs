@@ -1,4 +1,4 @@
-//! Orders to a server of a cluster. Each can be given again: what is so already stays so.
+//! Idempotent administrative commands for a server of a Redis cluster.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -10,30 +10,30 @@ use super::client::RedisClient;
 use super::cluster::{ClusterNode, ClusterNodeId};
 use crate::error::EngineError;
 
-/// How long a server may take to carry keys over; it serves nobody else meanwhile.
+/// Timeout for migrating keys. The server blocks other clients meanwhile.
 const MIGRATE_MAX: Duration = Duration::from_secs(10);
 
-/// How a replica is to come to lead.
+/// How a replica is promoted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Promotion {
     /// The primary holds writes back until the replica has everything, and most primaries agree.
     Coordinated,
-    /// By a vote, although the primary may not be held for gone. That raises the cluster's epoch, also where nobody can vote.
+    /// By a vote, although the primary may not be considered down. That raises the cluster's epoch, also where nobody can vote.
     Vote,
     /// At once, without asking anybody: for a cluster in which most primaries are gone.
     TakeOver,
 }
 
-/// What becomes of a slot at one server.
+/// The state to set for a slot on one server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SlotOrder<'a> {
-    /// It comes here from this node.
+    /// The slot is being imported from this node.
     Importing(&'a ClusterNodeId),
-    /// It goes from here to this node.
+    /// The slot is migrating to this node.
     Migrating(&'a ClusterNodeId),
-    /// It is this node's.
+    /// The slot belongs to this node.
     Node(&'a ClusterNodeId),
-    /// It neither comes nor goes.
+    /// The slot is neither importing nor migrating.
     Stable,
 }
 
@@ -142,7 +142,7 @@ impl RedisClient {
         self.ask(&["CLUSTER", "REPLICATE", primary.as_str()]).await
     }
 
-    /// Has a replica come to lead. Returns when it has begun: CLUSTER NODES says how it ends.
+    /// Promotes a replica. Returns when it has begun: CLUSTER NODES says how it ends.
     ///
     /// # Errors
     /// [`EngineError::Redis`]: it leads already, or its primary cannot be reached.
@@ -154,11 +154,11 @@ impl RedisClient {
         }
     }
 
-    /// Says what becomes of a slot.
+    /// Sets the migration state or the owner of slots.
     ///
     /// # Errors
-    /// [`EngineError::Redis`]: a slot comes only to who has it not, goes only from who has it, and is given away only
-    /// when no key is left in it. The orders for all other slots are carried out.
+    /// [`EngineError::Redis`]: only a non-owner can import a slot, only its owner can migrate it, and only an empty one can be
+    /// reassigned. The commands for all other slots still run.
     pub async fn set_slots(&self, slots: &[u16], order: SlotOrder<'_>) -> Result<(), EngineError> {
         let orders = slots.iter().map(|slot| order.words(*slot));
         let _: Vec<String> = self.ask_all(orders, "CLUSTER SETSLOT").await?;
@@ -206,11 +206,11 @@ impl RedisClient {
         Ok(!libraries.is_empty())
     }
 
-    /// Carries keys over to another server of the same inner password: each is there before it is gone here. What the
-    /// other server has of them is of an earlier try, and older.
+    /// Migrates keys to another server with the same internal password. Each key arrives before it is deleted here. Copies on the
+    /// target come from an earlier attempt, and are replaced.
     ///
     /// # Errors
-    /// [`EngineError::Redis`]: some of them may be over, none is lost.
+    /// [`EngineError::Redis`]: some of them may have moved, none is lost.
     pub async fn migrate(
         &self,
         keys: &[Vec<u8>],

@@ -12,36 +12,36 @@ use crate::folder::TlsFiles;
 /// Save after so many seconds when at least so many keys changed: what a lone server that crashes comes back with.
 const SAVE_POINTS: &str = "3600 1 300 100 60 10000";
 
-/// What CONFIG is called where clients are not to know of it. They may not run it under this name either.
+/// The name of CONFIG when it is hidden from clients. They may not run it under this name either.
 pub(crate) const HIDDEN_CONFIG: &str = "QUORATE-CONFIG";
 
 /// Whether a server talks TLS, to clients and for replication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RedisTls {
-    /// Not at all.
+    /// No TLS.
     Off,
-    /// With nobody otherwise.
+    /// TLS is required.
     Only,
 }
 
-/// A server of a cluster that does not answer for so long is held for gone: its replicas then ask for votes.
+/// A server of a cluster that does not answer for so long is considered down: its replicas then ask for votes.
 const CLUSTER_NODE_TIMEOUT_MS: u32 = 1_500;
 
-/// What a server of a cluster needs beside the rest. Its `nodes.conf` says whom it follows, not the configuration.
+/// A server's settings for cluster mode. Its primary is recorded in `nodes.conf`, not in the configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClusterMode {
     /// Where the servers of the cluster talk to each other.
     pub bus_port: u16,
 }
 
-/// What a server is configured with.
+/// A Redis server's configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RedisConfig {
     /// Where it listens.
     pub listen: SocketAddr,
     /// Transit encryption.
     pub tls: RedisTls,
-    /// Whom it follows; none for a primary, and in a cluster.
+    /// The primary to replicate from; none for a primary, and in a cluster.
     pub primary: Option<SocketAddr>,
     /// Whether it is one of a cluster. Needs version 7.0.
     pub cluster: Option<ClusterMode>,

@@ -1,4 +1,4 @@
-//! What a server tells of itself by INFO.
+//! Parses the output of INFO.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 /// A server's state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServerInfo {
-    /// Another one for each process.
+    /// An id that changes with each server start.
     pub run_id: String,
     /// It loads its data: nothing else is asked of it yet.
     pub loading: bool,
@@ -26,7 +26,7 @@ pub struct ServerInfo {
     pub is_logging: bool,
     /// The replicas that have their copy and get its writes.
     pub followers: Vec<Follower>,
-    /// Full copies that it has begun to send since it started.
+    /// Full resyncs that the server has begun to serve since it started.
     pub full_copies: u64,
 }
 
@@ -54,11 +54,11 @@ impl Follower {
 /// A replica's side of replication.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplicaInfo {
-    /// Whom it follows.
+    /// The replica's primary.
     pub primary: Option<SocketAddr>,
     /// Whether the link is up.
     pub linked: bool,
-    /// Whether a full copy is being received.
+    /// Whether a full resync is in progress.
     pub copying: bool,
     /// Whether it has had a link since it started or last led. If not, it may have lost writes that it had confirmed.
     pub was_linked: bool,

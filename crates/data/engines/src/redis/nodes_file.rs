@@ -1,4 +1,4 @@
-//! `nodes.conf`: what a server of a cluster comes up as. Its lines are those of CLUSTER NODES, and others.
+//! `nodes.conf`: the role and slots with which a cluster's server starts. Its lines are those of CLUSTER NODES, and others.
 //!
 //! A primary that was replaced while it was down would come up leading. Where it has the epoch of any other primary, servers
 //! raise one of the two, by their node ids: it may so get above its successor, take its slots back, and lose what was written
@@ -11,7 +11,7 @@ use crate::redis::ClusterNode;
 /// A server that comes up as a primary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClusterLead {
-    /// At which epoch.
+    /// The server's config epoch.
     pub epoch: u64,
     /// A primary without slots may be a replica whose file did not outlive a power cut.
     pub has_slots: bool,
@@ -51,7 +51,7 @@ pub(crate) fn with_successor(file: &str, primary: SocketAddr, epoch: u64) -> Opt
     Some(lines.map(|line| line + "\n").collect())
 }
 
-/// Without those that are on their way.
+/// The slots in a node's line, excluding migrating and importing ones.
 fn words_of_slots(line: &str) -> Vec<&str> {
     let words = line.split(' ').skip(8);
     words.filter(|word| !word.starts_with('[')).collect()

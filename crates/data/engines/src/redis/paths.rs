@@ -134,13 +134,13 @@ impl RedisPaths {
         self.folder.socket().join(SOCKET_NAME)
     }
 
-    /// What the server shows to whom it talks to.
+    /// The server's TLS certificate files.
     #[must_use]
     pub fn tls(&self) -> TlsFiles {
         self.folder.tls("server")
     }
 
-    /// What the server of a cluster shows to the servers that it connects to.
+    /// The TLS client certificate files with which a cluster's server connects to its peers.
     #[must_use]
     pub fn client_tls(&self) -> TlsFiles {
         self.folder.tls("client")
@@ -163,7 +163,7 @@ impl RedisPaths {
         self.tls().write(account, pem)
     }
 
-    /// Writes what the server of a cluster shows to the servers that it connects to.
+    /// Writes the TLS client certificate with which a cluster's server connects to its peers.
     ///
     /// # Errors
     /// [`EngineError::Io`].

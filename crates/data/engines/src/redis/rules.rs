@@ -1,4 +1,4 @@
-//! An access string as one server takes it.
+//! Adapts an access string to the ACL rules that one server version accepts.
 //!
 //! A server refuses its whole ACL file for one rule that it does not like: no user changes then, and it does not start again.
 //! A user belongs to no engine version, so the API cannot refuse such rules. They are left out where they have no effect.

@@ -15,18 +15,18 @@ use crate::error::EngineError;
 use crate::guard::{GuardProgram, Signal};
 use crate::process::{EngineProcess, Launch, millis};
 
-/// The pause between two looks at a server grows from the first to the second.
+/// Bounds of the backoff between readiness polls.
 const POLL_PAUSE_MIN: Duration = Duration::from_millis(5);
 const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
 
-/// What every Redis member of a node is run with.
+/// The program, account and guard that all Redis members of a node share.
 #[derive(Debug, Clone)]
 pub struct RedisHost {
     /// The program.
     pub install: RedisInstall,
-    /// Whom it runs as.
+    /// The OS account that the server runs as.
     pub account: EngineAccount,
-    /// What stands between the node and the program.
+    /// The guard that supervises the server.
     pub guard: GuardProgram,
 }
 
@@ -118,7 +118,7 @@ impl RunningRedis {
         &self.process
     }
 
-    /// The way to ask it something.
+    /// The client for this server.
     #[must_use]
     pub fn client(&self) -> &RedisClient {
         &self.client
@@ -231,7 +231,7 @@ mod tests {
             exit: String::from("exit status 1"),
             log_tail: log_tail.to_owned(),
         };
-        // What Debian's Redis 7.0.15 writes.
+        // The output of Debian's Redis 7.0.15.
         let log = "*** FATAL CONFIG FILE ERROR (Redis 7.0.15) ***\nReading the configuration file, at line 24\n\
             >>> 'activedefrag \"yes\"'\nActive defragmentation cannot be enabled: it requires a modified Jemalloc\n";
         let refused = refused_setting(ended(log));

@@ -1,4 +1,4 @@
-//! One root, as a node looks at it.
+//! An engine root (an unpacked root file system), as a node accesses it from outside.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -18,7 +18,7 @@ use crate::error::EngineError;
 use crate::guard::GuardProgram;
 use crate::version_text::said_by;
 
-/// How often a path is tried that the kernel is not sure of.
+/// Maximum attempts to open a path while openat2 reports a concurrent mount or rename.
 const OPEN_TRIES: u32 = 100;
 
 /// A folder with a small Linux system in it, and how programs are run there.
@@ -30,7 +30,7 @@ pub struct EngineRoot {
 }
 
 impl EngineRoot {
-    /// The root in `folder`, an absolute path; its programs run as `account`. Looks at nothing.
+    /// The root in `folder`, an absolute path; its programs run as `account`. Does no I/O.
     #[must_use]
     pub fn new(folder: PathBuf, account: EngineAccount, guard: GuardProgram) -> EngineRoot {
         EngineRoot {
@@ -76,7 +76,7 @@ impl EngineRoot {
         self.told(inside, poll())
     }
 
-    /// What was found; nothing, and a word in the log, where that cannot be told.
+    /// Returns the result's value, or logs the error and returns the default.
     fn told<T: Default>(&self, inside: &Path, found: io::Result<T>) -> T {
         found.unwrap_or_else(|error| {
             let root = self.folder.display();
@@ -117,7 +117,7 @@ impl EngineRoot {
         }
     }
 
-    /// What a program sees that is run there with these folders of the host.
+    /// The file system view of a program that runs in this root, with these host folders visible.
     pub(crate) fn view(&self, shown: Vec<PathBuf>) -> MountView {
         MountView {
             root: self.folder.clone(),
@@ -137,7 +137,7 @@ impl EngineRoot {
         Ok(Path::new("/").join(inside))
     }
 
-    /// A command that runs one of its programs for what that prints.
+    /// A command that runs one of its programs to capture its output.
     pub(crate) fn command(&self, program: &Path, args: &[&str], shown: Vec<PathBuf>) -> Command {
         let args = args.iter().map(OsString::from);
         let command = [program.into()].into_iter().chain(args).collect();
@@ -148,7 +148,7 @@ impl EngineRoot {
     /// Checks that a server's program inside can be run on this host.
     ///
     /// # Errors
-    /// [`EngineError::Root`] says what is missing: another processor, a library, a right; [`EngineError::Io`].
+    /// [`EngineError::Root`] says what is missing: another processor, a library, a permission; [`EngineError::Io`].
     pub fn check_program(&self, program: &Path) -> Result<(), EngineError> {
         self.check_processor(program)?;
         match said_by(&mut self.command(program, &["--version"], Vec::new())) {

@@ -16,23 +16,23 @@ use super::skeleton::{BindMount, Skeleton, bind, during, make_place, make_read_o
 use super::{accounts, time_zones};
 use crate::confine::Sandbox;
 
-/// What every program finds at the same path as outside.
+/// Host paths that are visible in every root.
 const ALWAYS: [&str; 2] = ["/proc", "/sys"];
 /// A program without a sandbox shares these with the host too.
 const SCRATCH: [&str; 2] = ["/dev", "/tmp"];
-/// The tree of a host's engine grows over this folder: every host has it, and no engine needs it.
+/// The mount tree of a host-installed engine is built over this folder: every host has it, and no engine needs it.
 const BASE_ON_HOST: &str = "/dev/pts";
-/// With these a server finds others by their names.
+/// The files that name resolution needs.
 const NAMES: [&str; 2] = ["/etc/hosts", "/etc/resolv.conf"];
 /// Files that are made for the tree lie in this folder of it.
 const MADE: &str = ".quorate";
-/// The tree in memory holds nothing but folders, links and short files.
+/// Mount options of the tmpfs, which holds only folders, links and short files.
 const TREE: &str = "mode=755,size=4m";
 
 /// The root of the host's own file system.
 pub(super) const HOST: &str = "/";
 
-/// What a program sees.
+/// The file system that a program sees.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MountView {
     /// The root's folder; `/` for the host's own file system.
@@ -72,11 +72,11 @@ pub(crate) struct Beside {
     pub(crate) at: PathBuf,
 }
 
-/// Takes this process into the root. `account` is whom the engine will run as, if not as this process. Only a process with one
+/// Takes this process into the root. `account` is the engine's user, if it differs from this process's. Only a process with one
 /// thread can do so, and there is no way back. With a sandbox, it sees no other paths of the host than the sandbox has.
 ///
 /// # Errors
-/// Those of the system, with what was being done; the process must end then.
+/// An OS error, with the operation that failed. The process must then exit.
 pub(crate) fn enter(
     view: &MountView,
     account: Option<(u32, u32)>,
@@ -87,7 +87,7 @@ pub(crate) fn enter(
         return Ok(());
     }
     leave_host(geteuid().is_root())?;
-    // Unmounts of the host reach this tree, ours nobody.
+    // The host's unmounts propagate into this tree, and ours do not propagate out.
     let flags = MsFlags::MS_REC | MsFlags::MS_SLAVE;
     mount(None::<&str>, "/", None::<&str>, flags, None::<&str>)?;
     if let Some(beside) = view.beside.as_ref().filter(|_| sees_host) {
@@ -99,7 +99,7 @@ pub(crate) fn enter(
         .open(&view.root)
         .map_err(during("open", &view.root))?;
     let image = PathBuf::from(format!("/proc/self/fd/{}", opened.as_raw_fd()));
-    // The tree grows over a root's own folder: that is there, and nobody here needs it under this name any more.
+    // The tree is built over a root's own folder: that is there, and nobody here needs it under this name any more.
     let base = if view.is_of_host() {
         Path::new(BASE_ON_HOST)
     } else {
@@ -127,7 +127,7 @@ pub(crate) fn enter(
     }
     make_read_only(base)?;
     chdir(base)?;
-    // The old root comes to lie over the new one, and goes.
+    // The old root is stacked over the new one, and then unmounted.
     pivot_root(".", ".").map_err(|e| during("change the root to", base)(e.into()))?;
     umount2(".", MntFlags::MNT_DETACH)?;
     Ok(chdir("/")?)
@@ -192,8 +192,7 @@ fn all_shown(
     Ok(shown)
 }
 
-/// Gets mounts of its own, and where this is not root the right to make some: as the only user of a namespace of users, in
-/// which it keeps its number.
+/// Enters a new mount namespace. A non-root process gets the privilege to mount from a user namespace that maps only its own uid.
 fn leave_host(is_root: bool) -> io::Result<()> {
     if is_root {
         return unshare(CloneFlags::CLONE_NEWNS).map_err(|e| {

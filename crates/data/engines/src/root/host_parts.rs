@@ -49,7 +49,7 @@ pub(super) fn scratch(made: &Path) -> io::Result<[BindMount; 2]> {
     }))
 }
 
-/// Shows paths of the host in a tree, read-only. None of them lies in another.
+/// Bind-mounts host paths into a tree, read-only. None of them lies in another.
 pub(super) fn show(base: &Path, paths: &[PathBuf]) -> io::Result<()> {
     for path in paths.iter().filter(|path| path.exists()) {
         let is_on_top = path.parent() == Some(Path::new("/"));

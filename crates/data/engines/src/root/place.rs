@@ -80,7 +80,7 @@ impl Place {
         }
     }
 
-    /// A command that runs a program for what it prints, beside folders of the host that it is to see.
+    /// A command that runs a program to capture its output, with these host folders visible.
     pub fn command(&self, program: &Path, args: &[&str], shown: &[&Path]) -> Command {
         match &self.0 {
             Some(root) => {

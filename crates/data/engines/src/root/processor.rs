@@ -2,12 +2,12 @@
 
 use std::fmt;
 
-/// The number in the head of a program (ELF's `e_machine`); none when it has no such head, as a script has none.
+/// A program's architecture, from ELF's `e_machine`; none without an ELF header, as for a script.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Processor(Option<u16>);
 
 impl Processor {
-    /// How much of a file is looked at.
+    /// The number of header bytes to read.
     pub(super) const BYTES: usize = 20;
 
     /// Reads the first bytes of a program.

@@ -1,8 +1,8 @@
-//! Lays the image and what the host shows into one tree of mounts.
+//! Assembles the image and the shared host paths into one mount tree.
 //!
-//! A folder of the host may have no place in the image, and nothing is written to an image. So where a place is missing, the
-//! folder above it is made anew in memory, and what the image has there is mounted into it piece by piece. No link of the
-//! image is followed on the way: one that points elsewhere cannot lead a mount out of the tree.
+//! A folder of the host may have no mount point in the image, and nothing is written to an image. So where a mount point is
+//! missing, the folder above it is made anew in memory, and what the image has there is mounted into it piece by piece. No link
+//! of the image is followed on the way: one that points elsewhere cannot lead a mount out of the tree.
 
 use std::fs::{self, File, FileType};
 use std::io;
@@ -12,14 +12,14 @@ use std::path::{Path, PathBuf};
 use nix::mount::{MsFlags, mount};
 use nix::sys::statvfs::{FsFlags, statvfs};
 
-/// Something of the host's that is to be seen.
+/// A host path to bind-mount into the tree.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct BindMount {
-    /// Where, from the top of the tree and without its slash.
+    /// The mount point, relative to the top of the tree.
     pub(super) at: PathBuf,
-    /// What.
+    /// The path on the host.
     pub(super) source: PathBuf,
-    /// A file otherwise.
+    /// Whether the source is a folder, as opposed to a file.
     pub(super) is_folder: bool,
 }
 
@@ -40,16 +40,16 @@ impl BindMount {
     }
 }
 
-/// A tree under way.
+/// A mount tree under construction.
 pub(super) struct Skeleton<'a> {
-    /// The empty folder in memory that the tree grows in.
+    /// The empty tmpfs folder in which the tree is built.
     pub(super) base: &'a Path,
     /// The image's folder.
     pub(super) image: &'a Path,
 }
 
 impl Skeleton<'_> {
-    /// Mounts the image, then what is shown.
+    /// Mounts the image, then the host paths.
     pub(super) fn build(&self, shown: &[BindMount]) -> io::Result<()> {
         let mut needed: Vec<&BindMount> = shown
             .iter()
@@ -103,7 +103,7 @@ impl Skeleton<'_> {
             })
     }
 
-    /// Has one entry of the image appear at its place. Devices and sockets are left out.
+    /// Adds one entry of the image to the tree. Devices and sockets are left out.
     fn graft(&self, at: &Path, kind: FileType) -> io::Result<()> {
         let from = self.image.join(at);
         let to = self.base.join(at);
@@ -137,14 +137,14 @@ pub(super) fn make_place(place: &Path, is_folder: bool) -> io::Result<()> {
     opened.map_err(during("make", place))
 }
 
-/// Has a folder or file appear at another place, which is there, with what is mounted below it.
+/// Recursively bind-mounts a folder or file onto an existing mount point.
 pub(super) fn bind(from: &Path, to: &Path) -> io::Result<()> {
     let flags = MsFlags::MS_BIND | MsFlags::MS_REC;
     mount(Some(from), to, None::<&str>, flags, None::<&str>)
         .map_err(|e| during("mount", to)(e.into()))
 }
 
-/// Keeps a mount from being written to. What its file system was mounted with stays: only its owner may loosen that.
+/// Remounts read-only. The file system's other mount flags stay, because only its owner may relax them.
 pub(super) fn make_read_only(place: &Path) -> io::Result<()> {
     let has = statvfs(place)?.flags();
     let mut flags = MsFlags::MS_REMOUNT

@@ -102,7 +102,7 @@ impl EngineStore {
         let path = self.entry(&engine.engine, &engine.version);
         let failed = || EngineError::io(format!("write {}", path.display()));
         self.make().map_err(failed())?;
-        // A folder of somebody else's may have been made a moment ago, and so may the folders above this one.
+        // Sync both: a user's root folder may have just been created, and so may this folder's ancestors.
         for folder in [&engine.root, &self.folder] {
             durable::sync_below(folder)
                 .map_err(EngineError::io(format!("sync {}", folder.display())))?;
@@ -118,7 +118,7 @@ impl EngineStore {
         durable::sync_parent(&path).map_err(failed())
     }
 
-    /// The place where a root is to grow. One at a time: others wait. What was left there by one that was cut short is removed.
+    /// Locks the staging folder for building a root; other callers wait. Removes the leftovers of an interrupted build.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -171,7 +171,7 @@ impl EngineStore {
     }
 }
 
-/// A root that is being made. What is not kept is removed when this goes.
+/// A root under construction. Dropping it removes anything that was not kept.
 #[derive(Debug)]
 pub struct GrowingRoot {
     folder: PathBuf,
@@ -180,13 +180,13 @@ pub struct GrowingRoot {
 }
 
 impl GrowingRoot {
-    /// A folder for whatever the making needs.
+    /// A scratch folder for the build.
     #[must_use]
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// Keeps the root that has grown in `root`, under a name that tells its content; returns its folder. Where one of that
+    /// Keeps the root that was built in `root`, under a name that identifies its content; returns its folder. Where one of that
     /// name is kept already, servers may run in it: it stays, and only its damaged files are replaced.
     ///
     /// # Errors
@@ -229,7 +229,7 @@ mod tests {
         let root = growing.folder().join("root");
         fs::create_dir(&root).unwrap();
         let unpacked = growing.keep(&root, "1").unwrap();
-        // What a killed one leaves.
+        // Leftovers of a killed build.
         fs::create_dir_all(store.folder.join("growing/root")).unwrap();
         assert_eq!(
             fs::read_dir(store.grow().unwrap().folder())

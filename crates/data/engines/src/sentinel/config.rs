@@ -8,15 +8,15 @@ use super::CLIENT_ACCOUNT;
 use crate::error::EngineError;
 use crate::redis::{AGENT_ACCOUNT, RedisPaths, RedisTls, SENTINEL_ACCOUNT, quoted, tls_lines};
 
-/// What a client of Sentinel may do, as Redis's documentation lists it, and INFO; nothing that changes anything.
+/// Permissions of Sentinel's clients: those in Redis's documentation, and INFO; nothing that changes anything.
 const CLIENT_PERMISSIONS: &str = "allchannels -@all +auth +client|getname +client|id +client|setname +command \
     +hello +info +ping +role +subscribe +psubscribe +unsubscribe +punsubscribe +sentinel|get-master-addr-by-name \
     +sentinel|master +sentinel|masters +sentinel|myid +sentinel|replicas +sentinel|sentinels +sentinel|slaves";
 
-/// What a Sentinel is started with.
+/// A Sentinel's startup settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SentinelConfig {
-    /// What it is derived from is the same after its folder was lost, so that it stays the same one to the others.
+    /// The source of the Sentinel's id. It survives the loss of the folder, so that other Sentinels still recognize this one.
     pub identity: String,
     /// Where it listens.
     pub listen: SocketAddr,
@@ -100,7 +100,7 @@ pub fn sentinel_id(identity: &str, tls: RedisTls) -> String {
     hex::encode(&digest[..20])
 }
 
-/// The highest epoch that a Sentinel's own file tells of.
+/// The highest epoch in a Sentinel's configuration file.
 pub(super) fn epoch_in(file: &str) -> u64 {
     let epochs = file.lines().filter_map(|line| {
         let mut words = line.split_whitespace().map(|word| word.trim_matches('"'));

@@ -1,10 +1,10 @@
-//! One Sentinel: its configuration, its process, what it is told to watch, and what it says of that.
+//! One Sentinel: its configuration, its process, and the primaries that it monitors.
 //!
 //! Owns the times and accounts of Sentinels. Must not know what a watched group is to its owner.
 //!
-//! A Sentinel writes its own configuration file; what it was told stays with the one who tells. So a start begins
-//! with an empty watch list, and with an epoch above any in which this Sentinel may have voted: one that forgot a
-//! vote must not give it twice.
+//! A Sentinel writes its own configuration file; the caller owns the list of primaries to monitor. So a start begins with an
+//! empty watch list, and with an epoch above any in which this Sentinel may have voted: one that forgot a vote must not give it
+//! twice.
 
 mod config;
 mod server;
@@ -18,9 +18,10 @@ pub use watch::{WatchedMaster, WatchedReplica, Watching};
 pub const CLIENT_ACCOUNT: &str = "client";
 /// How long a primary may be silent while it may be busy: Sentinel's own default.
 pub const BUSY_MAX_MS: u32 = 30_000;
-/// The same once its node is silent too. Sentinel applies it to the replicas too, which a shorter one would disqualify.
+/// The down-after timeout once the primary's node is silent too. Sentinel applies it to the replicas too, which a shorter one
+/// would disqualify.
 pub const DOWN_AFTER_MS: u32 = 1_000;
-/// The same once its port is closed. Its owner has named a successor long before, unless it cannot.
+/// The down-after timeout once the primary's port is closed. Its owner has named a successor long before, unless it cannot.
 pub const DEAD_AFTER_MS: u32 = 3_000;
 /// Sentinel's bound on the steps of a failover. Sentinels that all voted for themselves try again after twice this long.
 pub const FAILOVER_TIMEOUT_MS: u32 = 2_000;

@@ -19,8 +19,8 @@ use crate::redis::{AGENT_ACCOUNT, RedisClient, RedisHost, RedisPaths, wait_ready
 /// It sends hello messages only after its own failovers: its owner tells it of the others. Servers refuse those messages,
 /// and a Sentinel that expected them would keep reconnecting.
 ///
-/// Five pings are how old the INFO of a replica may be that is to be promoted, and in a failover INFO is asked for once a
-/// second: with pings every 0.2 s there was often none to promote, and the next try came 4 s later.
+/// A replica is promotable only if its INFO is at most five ping periods old, and a failover polls INFO once a second. With pings
+/// every 0.2 s there is often no candidate, and the retry comes 4 s later.
 const PERIODS: [&str; 10] = [
     "info-period",
     "1000",
@@ -33,7 +33,7 @@ const PERIODS: [&str; 10] = [
     "tilt-period",
     "2000",
 ];
-/// What a Sentinel says when it holds another server for the primary.
+/// The channel on which a Sentinel announces a new primary.
 const TURNS: [&str; 1] = ["+switch-master"];
 
 /// A Sentinel, running or not.
@@ -43,7 +43,7 @@ pub struct SentinelServer {
     paths: RedisPaths,
 }
 
-/// What a Sentinel says by itself, as it says it.
+/// A subscription to a Sentinel's events.
 pub struct SentinelEvents(redis::aio::PubSub);
 
 impl SentinelEvents {
@@ -133,13 +133,13 @@ impl RunningSentinel {
         &self.process
     }
 
-    /// The way to ask it something.
+    /// The client for this Sentinel.
     #[must_use]
     pub fn client(&self) -> &RedisClient {
         &self.client
     }
 
-    /// Follows what the Sentinel says of changes of primaries.
+    /// Subscribes to the Sentinel's announcements of new primaries.
     ///
     /// # Errors
     /// [`EngineError::Redis`].

@@ -1,4 +1,4 @@
-//! What a Sentinel watches, and what it says of it.
+//! Configures and queries the primaries that a Sentinel monitors.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -7,13 +7,13 @@ use super::{BUSY_MAX_MS, FAILOVER_TIMEOUT_MS};
 use crate::error::EngineError;
 use crate::redis::{HIDDEN_CONFIG, RedisClient, SENTINEL_ACCOUNT};
 
-/// Where Sentinels tell each other of themselves.
+/// The channel on which Sentinels announce themselves.
 const HELLO_CHANNEL: &str = "__sentinel__:hello";
 
 /// A ping that is unanswered for this long makes a primary silent.
 const SILENT_AFTER_MS: u64 = 200;
 
-/// What a Sentinel is to watch.
+/// The settings with which a Sentinel monitors a primary.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Watching {
     /// The name under which clients ask for it: letters, digits, `.`, `-` and `_`.
@@ -24,11 +24,11 @@ pub struct Watching {
     pub quorum: u16,
     /// The password of the account `sentinel` at its servers.
     pub password: String,
-    /// As in the servers' configuration.
+    /// Whether the monitored servers have renamed CONFIG.
     pub hides_config: bool,
 }
 
-/// What a Sentinel says of a primary.
+/// A primary's state, as a Sentinel reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WatchedMaster {
     /// The name.
@@ -41,9 +41,9 @@ pub struct WatchedMaster {
     pub config_epoch: u64,
     /// Whether the Sentinels are in the middle of a failover.
     pub failing_over: bool,
-    /// Whether this Sentinel holds it for gone.
+    /// Whether this Sentinel considers it down.
     pub down: bool,
-    /// For how long it has.
+    /// How long it has been considered down.
     pub down_ms: u64,
     /// Whether it has left a ping unanswered, or takes no connection.
     pub is_silent: bool,
@@ -56,7 +56,7 @@ pub struct WatchedMaster {
 }
 
 impl WatchedMaster {
-    /// One that leads since an epoch, of which a Sentinel knows nothing else yet.
+    /// A primary of which only the name, address and epoch are known.
     #[must_use]
     pub fn told(name: &str, address: SocketAddr, config_epoch: u64) -> WatchedMaster {
         WatchedMaster {
@@ -75,12 +75,12 @@ impl WatchedMaster {
     }
 }
 
-/// What a Sentinel says of a replica.
+/// A replica's state, as a Sentinel reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WatchedReplica {
     /// Where it is.
     pub address: SocketAddr,
-    /// Whether this Sentinel holds it for gone.
+    /// Whether this Sentinel considers it down.
     pub down: bool,
     /// Whether its link to the primary is up.
     pub linked: bool,
@@ -146,7 +146,7 @@ impl RedisClient {
         .await
     }
 
-    /// Has a Sentinel let go of a primary.
+    /// Makes a Sentinel stop monitoring a primary.
     ///
     /// # Errors
     /// [`EngineError::Redis`].
@@ -179,7 +179,7 @@ impl RedisClient {
         self.ask::<()>(&["PUBLISH", HELLO_CHANNEL, &hello]).await
     }
 
-    /// What a Sentinel watches.
+    /// Lists the primaries that a Sentinel monitors.
     ///
     /// # Errors
     /// [`EngineError::Redis`].

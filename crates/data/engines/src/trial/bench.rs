@@ -16,7 +16,7 @@ use crate::process::millis;
 pub const STEP_WAIT: Duration = Duration::from_secs(120);
 const POLL_EVERY: Duration = Duration::from_millis(50);
 
-/// A place for trials.
+/// The environment for smoke tests of an engine installation.
 #[derive(Clone)]
 pub struct TrialBench {
     /// The scratch folder. The account must be able to reach it, and nobody else may use it meanwhile.

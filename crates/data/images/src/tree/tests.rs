@@ -1,4 +1,4 @@
-//! What layers do to a folder, and what they cannot do to others.
+//! Tests that layers apply to a folder, and cannot escape it.
 
 use std::os::unix::fs::MetadataExt;
 
@@ -90,7 +90,7 @@ fn a_layer_takes_away_and_replaces_what_others_made() {
     assert_eq!(text("etc/a").as_deref(), Some("new"));
     assert_eq!(text("etc/b"), None);
     assert_eq!(text("etc/.wh.b"), None);
-    // What came in the same layer stays, whatever the order.
+    // Entries of the same layer stay, whatever the order.
     assert_eq!(text("var/lib/x/fresh").as_deref(), Some("new"));
     assert_eq!((text("var/lib/x/deep"), text("var/lib/y")), (None, None));
     assert!(fs::symlink_metadata(root.join("run")).unwrap().is_dir());

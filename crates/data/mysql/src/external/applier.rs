@@ -26,12 +26,12 @@ use crate::writes::UNLOGGED;
 const DOING: &str = "follow an external source";
 /// A source may send any statement, so it does not get the administrator's session.
 pub(crate) const APPLIER_USER: &str = "rdsapplier";
-/// The least time between two attempts at one order.
+/// Minimum interval between attempts to replicate with the same configuration.
 const RETRY_AFTER: Duration = Duration::from_secs(3);
-/// How often a transaction that waits for its delay looks for another order.
+/// How often a delayed transaction polls for a changed replication configuration.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
-/// One attempt at an order. It ends when this is dropped.
+/// One attempt to replicate from an external source. Dropping it ends the attempt.
 #[derive(Debug)]
 pub(crate) struct Applying {
     turn: u64,
@@ -51,7 +51,7 @@ impl Drop for Applying {
 /// Has a server that leads follow the source that its users have named, if any. `owner` names its instance or cluster for good.
 ///
 /// # Errors
-/// [`EngineError::Mysql`], [`EngineError::Timeout`]. Troubles with the source are told to users instead.
+/// [`EngineError::Mysql`], [`EngineError::Timeout`]. Troubles with the source are reported to users instead.
 pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<(), EngineError> {
     let mut applying = server.applying().lock().await;
     if let Some(last) = applying.as_mut() {
@@ -68,7 +68,7 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
         }
     }
     let rows = match server.ask(DOING, &Order::question()).await {
-        // Somebody has dropped the tables, and the order with them.
+        // Somebody has dropped the tables, and the replication configuration with them.
         Err(error) if error.mysql_code() == Some(NO_SUCH_TABLE) => return Ok(()),
         rows => rows?,
     };
@@ -194,7 +194,8 @@ impl Applier {
         }
     }
 
-    /// Reads the order once the session of an earlier attempt has ended: its last commit may still be under way.
+    /// Reads the replication configuration once the session of an earlier attempt has ended: its last commit may still be under
+    /// way.
     async fn take_order(&self, session: &mut Conn) -> Result<Order, Halt> {
         let alone: Option<Option<bool>> = session
             .query_first("SELECT GET_LOCK('rds_external_source', 60)")

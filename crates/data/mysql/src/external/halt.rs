@@ -1,10 +1,10 @@
-//! Why a source is followed no further.
+//! Why replication from an external source stopped.
 
 use mysql_async::Error;
 
-/// What passes by itself: a shutdown, locks, full storage, a statement or connection that was killed.
+/// Transient errors: a shutdown, locks, full storage, a statement or connection that was killed.
 const PASSING: [u16; 6] = [1053, 1205, 1213, 1290, 1317, 1927];
-/// The source does not have the place that was asked for.
+/// The source lacks the requested binlog position.
 const NOT_IN_THE_LOG: u16 = 1236;
 const PACKET_TOO_LARGE: u16 = 1153;
 /// The engines' codes for a source that cannot be reached, and for what a follower cannot go on from.
@@ -13,11 +13,11 @@ const FATAL: u16 = 1593;
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Halt {
-    /// A user has given another order.
+    /// A user has changed the replication configuration.
     Ordered,
-    /// Another attempt may go through.
+    /// A transient error: a retry may succeed.
     Passing(u16, String),
-    /// A user has to look at it.
+    /// A permanent error, which a user must resolve.
     Lasting(u16, String),
 }
 

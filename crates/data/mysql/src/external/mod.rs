@@ -1,10 +1,11 @@
-//! Following a server outside Quorate, so that people can move in (`docs/design/external-sources.md`).
+//! Replication from a server outside Quorate, for migrations (`docs/design/external-sources.md`).
 //!
 //! The node reads the source's binary log and has its own server run it, as a client would.
 //!
 //! Invariants
 //! - The source's transactions become this server's own: standbys, replicas and backups know nothing of the source.
-//! - A transaction and the place after it are committed together. Where a statement commits by itself, a mark says so before.
+//! - A transaction and the source position after it are committed together. Where a statement commits by itself, a mark says so
+//!   before.
 
 mod applier;
 mod batch;

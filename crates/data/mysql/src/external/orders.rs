@@ -1,6 +1,7 @@
-//! The tables by which users say what is followed, and the node says how far it is. Standbys get them as any table.
+//! The tables that hold a user's external replication settings (the order) and the node's progress. They replicate to standbys
+//! like any table.
 //!
-//! Each order of a user raises `turn`. The node writes on condition of the turn that it began with.
+//! Each user command increments `turn`. The node's writes are conditional on the value that it started with.
 
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Row};
@@ -9,11 +10,12 @@ use super::halt::Halt;
 use super::place::Place;
 use crate::follow::text;
 
-/// Apart from the progress, so that the password is not logged again with each transaction.
+/// The table of connection settings. It is separate from the progress, so that the password is not logged again with each
+/// transaction.
 pub(crate) const SOURCE: &str = "mysql.rds_external_source";
 pub(crate) const PROGRESS: &str = "mysql.rds_external_progress";
 
-/// What makes the tables.
+/// The statements that create the tables.
 pub(crate) const TABLES: [&str; 3] = [
     "CREATE TABLE IF NOT EXISTS mysql.rds_external_source (id INT NOT NULL PRIMARY KEY, host VARCHAR(255) NOT NULL, \
      port INT NOT NULL, user TEXT NOT NULL, password TEXT NOT NULL, tls BOOL NOT NULL, delay INT NOT NULL) \
@@ -29,7 +31,7 @@ pub(crate) const TABLES: [&str; 3] = [
 /// How much of an error or a statement is kept.
 const NOTE_CHARS_MAX: usize = 1_000;
 
-/// What a user has asked for, and how far that is.
+/// A user's external replication settings, and the progress so far.
 pub(super) struct Order {
     pub(super) turn: u64,
     pub(super) host: String,
@@ -38,17 +40,17 @@ pub(super) struct Order {
     pub(super) password: String,
     pub(super) tls: bool,
     pub(super) delay_s: u64,
-    /// The instance or cluster that took the order. Copies of its data have the tables, too.
+    /// The instance or cluster that was configured to replicate. Copies of its data have the tables, too.
     pub(super) owner: Option<String>,
     pub(super) place: Place,
-    /// Whether the next transaction is passed over.
+    /// Whether the next transaction is skipped.
     pub(super) skips: bool,
-    /// The statement that was begun, and of which nobody has noted the end.
+    /// A statement that was started, and whose completion was never recorded.
     pub(super) in_doubt: Option<String>,
 }
 
 impl Order {
-    /// The question that has a row while a source is to be followed.
+    /// The query that returns a row while external replication is enabled.
     pub(super) fn question() -> String {
         format!("SELECT * FROM {SOURCE} JOIN {PROGRESS} USING (id) WHERE state <> 'stopped'")
     }
@@ -76,7 +78,8 @@ impl Order {
         })
     }
 
-    /// Commits changes to the progress, with whatever the session has written, unless another order has come.
+    /// Commits changes to the progress, with whatever the session has written, unless the user has changed the replication
+    /// settings.
     pub(super) async fn commit(&self, session: &mut Conn, changes: &str) -> Result<(), Halt> {
         commit_if(session, changes, &format!("turn = {}", self.turn)).await
     }
@@ -87,7 +90,7 @@ pub(super) async fn commit_if(
     changes: &str,
     condition: &str,
 ) -> Result<(), Halt> {
-    // Restores to a moment go by the times in the log: this one is the server's own.
+    // PITR uses the binlog's timestamps, so use this server's own time.
     session.query_drop("SET timestamp = DEFAULT").await?;
     session
         .query_drop(format!("UPDATE {PROGRESS} SET {changes} WHERE {condition}"))
@@ -98,7 +101,7 @@ pub(super) async fn commit_if(
     Ok(session.query_drop("COMMIT").await?)
 }
 
-/// The changes that note a place.
+/// The SQL assignments that record a source position.
 pub(super) fn reached(place: &Place, behind_s: u64) -> String {
     let gtids = place.gtids.as_deref().map_or(String::from("gtids"), quoted);
     let file = quoted(&place.file);
@@ -123,7 +126,7 @@ pub(super) fn note(text: &str) -> String {
     quoted(&text.chars().take(NOTE_CHARS_MAX).collect::<String>())
 }
 
-/// Text that stays text, whichever character set and mode the source's statements have left in the session.
+/// Quotes a string safely, whichever character set and SQL mode the source's statements have left in the session.
 pub(super) fn quoted(text: &str) -> String {
     format!("_utf8mb4 X'{}'", hex::encode(text))
 }

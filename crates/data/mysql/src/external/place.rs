@@ -1,4 +1,4 @@
-//! A place between two transactions of a source's log.
+//! A position between two transactions in a source's binlog.
 
 use crate::gtid_set::GtidSet;
 
@@ -6,11 +6,11 @@ use crate::gtid_set::GtidSet;
 pub(super) struct Place {
     pub(super) file: String,
     pub(super) position: u64,
-    /// The transactions before it in the source's words, where the source is followed by them.
+    /// The GTIDs before this position, in the source's notation, if replication uses GTIDs.
     pub(super) gtids: Option<String>,
 }
 
-/// What a source calls a transaction.
+/// A transaction's GTID on the source.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Gtid {
     Mariadb {
@@ -25,7 +25,7 @@ pub(super) enum Gtid {
 }
 
 impl Place {
-    /// Counts a transaction among those before the place.
+    /// Adds a transaction to the GTIDs before this position.
     pub(super) fn pass(&mut self, gtid: &Gtid) {
         let Some(gtids) = &mut self.gtids else {
             return;

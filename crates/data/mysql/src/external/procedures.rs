@@ -1,4 +1,4 @@
-//! RDS's procedures for a source outside. They write the order down; the node carries it out.
+//! RDS's stored procedures for external replication. They only record the settings, and the node acts on them.
 
 use super::orders::{PROGRESS, SOURCE};
 use crate::flavour::Flavour;
@@ -8,7 +8,7 @@ const ACCOUNT: &str = "IN host_name VARCHAR(255), IN host_port INT, IN user_name
 const AT: &str = "IN log_name VARCHAR(512), IN log_position BIGINT";
 const TLS: &str = "IN ssl_encryption BOOL";
 const DELAY: &str = "IN delay_seconds INT";
-/// How often, ten times a second, a start looks whether the node has tried it.
+/// Maximum polls, at ten a second, while the start procedure waits for the node's first attempt.
 const START_POLLS_MAX: u32 = 150;
 
 /// Signatures and bodies. AWS renamed `master` to `source` with MySQL 8.4: both names are there.
@@ -167,7 +167,7 @@ fn status(flavour: Flavour) -> String {
     )
 }
 
-/// One transaction that ends what the node did on an earlier order.
+/// SQL for one transaction that records a user's command, and invalidates the node's work on the previous one.
 fn order(before: &str, changes: &str) -> String {
     let follows = refuse(
         "@@GLOBAL.read_only",

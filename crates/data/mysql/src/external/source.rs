@@ -14,18 +14,18 @@ use crate::flavour::Flavour;
 use crate::gtid_set::GtidSet;
 
 const CONNECT_MAX: Duration = Duration::from_secs(10);
-/// The engines' own default.
+/// The engines' default timeout for a silent source.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 /// The most that the engines send at once.
 const EVENT_BYTES_MAX: usize = 1 << 30;
-/// An idle source speaks twice a second, and a MariaDB sends its own kind of GTIDs.
+/// Requests a heartbeat twice a second, and MariaDB's native GTID events.
 const WISHES: &str = "SET @master_heartbeat_period = 500000000, @source_heartbeat_period = 500000000, \
     @mariadb_slave_capability = 4";
 
 pub(super) struct SourceLog(BinlogStream);
 
 impl SourceLog {
-    /// Asks for the log from the order's place on, as the follower with this number.
+    /// Requests the binlog from the recorded position, as the replica with this server id.
     pub(super) async fn open(
         order: &Order,
         flavour: Flavour,
@@ -51,7 +51,7 @@ async fn ask(
     follower: u32,
     own_tls: Option<SslOpts>,
 ) -> Result<BinlogStream, Halt> {
-    // As at AWS, the connection is encrypted and the certificate is not checked: the procedures take no authority.
+    // As at AWS, the connection is encrypted and the certificate is not checked: the procedures take no CA certificate.
     let tls = SslOpts::default()
         .with_danger_accept_invalid_certs(true)
         .with_danger_skip_domain_validation(true);

@@ -1,4 +1,4 @@
-//! What a statement of a source's log needs of its session, as SQL. Pure.
+//! Builds the SQL that recreates the session state of a statement in a source's binlog. Pure.
 //!
 //! The layouts are those of `Query_event`, `Intvar_event`, `Rand_event` and `User_var_event` in the engines' manuals. The client
 //! library reads MySQL's alone, and no microseconds.
@@ -17,12 +17,12 @@ impl<'a> Fields<'a> {
         self.0.split_off(..usize::try_from(count).ok()?)
     }
 
-    /// A number of up to eight bytes, the lowest first.
+    /// Reads a little-endian integer of up to eight bytes.
     pub(crate) fn number(&mut self, bytes: u64) -> Option<u64> {
         Some(big_endian(self.bytes(bytes)?.iter().rev()))
     }
 
-    /// Bytes that follow their count.
+    /// Reads length-prefixed bytes.
     pub(super) fn counted(&mut self, count_bytes: u64) -> Option<&'a [u8]> {
         let count = self.number(count_bytes)?;
         self.bytes(count)

@@ -1,4 +1,4 @@
-//! Turns the events of a source's log into what a session runs. Pure.
+//! Translates a source's binlog events into SQL for a session. Pure.
 //!
 //! Rows go to the server as they came, in `BINLOG` statements: it applies them as a follower would, without running triggers.
 
@@ -58,7 +58,7 @@ pub(super) enum Step {
     Run(Vec<u8>),
     /// A statement with these first words comes next, and commits by itself.
     Doubt(String),
-    /// The transaction is whole, and the place is behind it.
+    /// The transaction is complete. Holds the position after it.
     Commit(Place),
     /// The source has sent all that it has.
     Idle(Place),
@@ -66,9 +66,9 @@ pub(super) enum Step {
 
 pub(super) struct Translator {
     flavour: Flavour,
-    /// Behind the last whole transaction.
+    /// The position after the last complete transaction.
     place: Place,
-    /// Behind the last event that said where it ends.
+    /// The end offset of the last event that carried one.
     read_to: u64,
     gtid: Option<Gtid>,
     is_begun: bool,
@@ -306,7 +306,7 @@ impl Translator {
     }
 }
 
-/// A statement up to its first text, which may be a password.
+/// A statement up to its first string literal, which may be a password.
 fn first_words(query: &QueryEvent<'_>) -> String {
     query
         .query()

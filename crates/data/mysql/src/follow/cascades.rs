@@ -15,7 +15,8 @@ const DOING: &str = "pass over rows that a cascade has deleted";
 const ERRORS: &str = "SELECT last_error_message AS error \
     FROM performance_schema.replication_applier_status_by_worker WHERE last_error_number <> 0";
 
-/// Has an applier that has stopped at such a row go on, by the statement `start`. False if it has stopped for another reason.
+/// Restarts, with the statement `start`, an applier that stopped at a row that a cascade had already deleted. False if it stopped
+/// for another reason.
 pub(crate) async fn pass_cascade(server: &RunningMysql, start: &str) -> Result<bool, EngineError> {
     if server.flavour() != Flavour::Mysql {
         return Ok(false);

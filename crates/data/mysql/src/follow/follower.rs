@@ -1,4 +1,4 @@
-//! What all followers do, and how one stands.
+//! Replica operations and status, for both flavours.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -23,12 +23,12 @@ pub struct Source {
     pub address: SocketAddr,
     /// The account by which it is followed.
     pub(super) user: String,
-    /// Whether the follower answers when it has received something.
+    /// Whether the follower sends semi-synchronous acknowledgements.
     pub(super) answers: bool,
 }
 
 impl Source {
-    /// A server that is followed as all followers do.
+    /// A source for ordinary asynchronous replication.
     #[must_use]
     pub fn new(address: SocketAddr) -> Source {
         Source {
@@ -38,7 +38,7 @@ impl Source {
         }
     }
 
-    /// A server that waits for this follower: the life of a standby that `copy` names.
+    /// A semi-synchronous source for the standby incarnation that `copy` names.
     #[must_use]
     pub fn of_standby(address: SocketAddr, copy: &str) -> Source {
         Source {
@@ -49,10 +49,10 @@ impl Source {
     }
 }
 
-/// How a follower stands.
+/// A follower's replication status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FollowState {
-    /// Whether it receives and applies at this moment.
+    /// Whether both the receiver and the applier are running.
     pub streaming: bool,
     /// Whether receiver and applier are both stopped, and not by an error of the applier.
     pub is_stopped: bool,
@@ -60,12 +60,12 @@ pub struct FollowState {
     pub caught_up: bool,
     /// Whole seconds since the last applied event was logged; none when that is unknown.
     pub seconds: Option<u64>,
-    /// What keeps it from following.
+    /// The error that stops replication, if any.
     pub trouble: Option<Trouble>,
 }
 
 impl FollowState {
-    /// Why a follower that is behind applies nothing at this moment.
+    /// Why a follower that is behind is currently applying nothing.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -87,12 +87,12 @@ impl FollowState {
     }
 }
 
-/// What keeps a follower from following.
+/// A replication error, with the server's error code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Trouble {
     /// The source refuses, or lacks what is asked of it.
     Receiving(u32),
-    /// What was received cannot be applied.
+    /// The applier failed on a received event.
     Applying(u32),
 }
 
@@ -110,7 +110,7 @@ pub async fn follow(server: &RunningMysql, source: &Source) -> Result<(), Engine
 
 /// Has a follower take nothing more and apply what it has received. True once it has, or never will.
 ///
-/// To follow anew makes a server forget what it had received, and what it has answered for may be nowhere else by then.
+/// Reconfiguring replication discards the relay log, which may by then hold the only copy of acknowledged transactions.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Io`].
@@ -148,7 +148,7 @@ pub async fn resume_receiving(server: &RunningMysql) -> Result<(), EngineError> 
         .await
 }
 
-/// Has a follower apply nothing before it is so old. One that follows nobody has no delay.
+/// Sets a follower's apply delay. A server without a source has no delay.
 pub(crate) async fn set_delay(server: &RunningMysql, seconds: u64) -> Result<(), EngineError> {
     const DOING: &str = "set the delay of a follower";
     let (status, thread, change) = match server.flavour() {
@@ -177,7 +177,7 @@ pub(crate) async fn set_delay(server: &RunningMysql, seconds: u64) -> Result<(),
     Ok(())
 }
 
-/// As [`apply_received`], until it is so.
+/// Repeats [`apply_received`] until it returns true.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Io`]; [`EngineError::Timeout`] after `within`.
@@ -195,7 +195,7 @@ pub async fn apply_rest(server: &RunningMysql, within: Duration) -> Result<(), E
     Ok(())
 }
 
-/// Has a server that followed another one forget it.
+/// Removes a former follower's replication configuration.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -206,7 +206,7 @@ pub async fn stand_alone(server: &RunningMysql) -> Result<(), EngineError> {
     }
 }
 
-/// How the follower stands; none when it was never told to follow.
+/// The replication status; none if replication was never configured.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].

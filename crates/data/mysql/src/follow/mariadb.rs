@@ -1,4 +1,4 @@
-//! MariaDB's words: one domain, in which all servers number transactions alike.
+//! MariaDB's replication commands. All servers number their transactions in one GTID domain.
 
 use std::io;
 use std::path::Path;
@@ -12,7 +12,7 @@ use crate::binlog::{LogReader, ONE_SEQUENCE, listed};
 use crate::gtid_set::GtidSet;
 use crate::running::RunningMysql;
 
-/// What a follower says of itself that has nothing left to apply.
+/// The state that a follower reports when it has nothing left to apply.
 const ALL_READ: &str = "has read all relay log";
 
 /// Has the server follow `source`, from where its own files end. It may have followed another one before.
@@ -49,7 +49,7 @@ pub(super) async fn follow(server: &RunningMysql, source: &Source) -> Result<(),
 
 /// Has a follower take nothing more and apply what it has received. True once it has, or never will.
 ///
-/// To follow anew makes a server forget what it had received, and what it has answered for may be nowhere else by then.
+/// Reconfiguring replication discards the relay log, which may by then hold the only copy of acknowledged transactions.
 pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, EngineError> {
     let Some(status) = SlaveStatus::read(server).await? else {
         return Ok(true);
@@ -65,7 +65,7 @@ pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, Engine
         return Ok(true);
     }
     if status.get("Slave_SQL_Running") == "Yes" {
-        // With a place in the log instead of a GTID it was started below, and applies one after the other.
+        // With a log position instead of a GTID it was started below, and applies one after the other.
         return if status.get("Using_Gtid") == "No" {
             Ok(status.get("Slave_SQL_Running_State").contains(ALL_READ))
         } else {
@@ -114,14 +114,14 @@ fn first_in_relay_log(data: &Path, applied: &GtidSet) -> io::Result<Option<(Stri
     Ok(None)
 }
 
-/// Has a server that followed another one forget it.
+/// Removes a former follower's replication configuration.
 pub(super) async fn stand_alone(server: &RunningMysql) -> Result<(), EngineError> {
     let doing = "stand alone";
     server.run(doing, "STOP SLAVE").await?;
     server.run(doing, "RESET SLAVE ALL").await
 }
 
-/// How the follower stands; none when it was never told to follow.
+/// The replication status; none if replication was never configured.
 pub(super) async fn follow_state(
     server: &RunningMysql,
 ) -> Result<Option<FollowState>, EngineError> {
@@ -145,11 +145,11 @@ pub(super) async fn follow_state(
     }))
 }
 
-/// What a server says of how it follows.
+/// The rows of MariaDB's replication status.
 struct SlaveStatus(Vec<Row>);
 
 impl SlaveStatus {
-    /// None where it was never told to follow.
+    /// Reads the status; none if replication was never configured.
     async fn read(server: &RunningMysql) -> Result<Option<SlaveStatus>, EngineError> {
         let doing = "query the follower's status";
         let status = server.ask(doing, "SHOW SLAVE STATUS").await?;
@@ -165,12 +165,12 @@ impl SlaveStatus {
     }
 }
 
-/// How far a server's files are, in transactions.
+/// A server's GTID positions, as transaction counts.
 struct Positions {
-    /// By its own log. A writer's files hold what it had logged.
+    /// The position in the server's own binlog. A writer's data matches it.
     logged: Option<u64>,
-    /// By its note of what it applied. A writer that followed somebody once has such a note, too, and an old one; and who is
-    /// killed while it changes a table may have logged that and not noted it.
+    /// The applier's recorded position. It is stale on a writer that once was a follower, and may lag the binlog after a crash
+    /// during DDL.
     noted: Option<u64>,
 }
 

@@ -1,4 +1,4 @@
-//! MySQL's words: each server numbers its own transactions, and knows others' by the server that they began on.
+//! MySQL's replication commands: each server numbers its own transactions, and knows others' by the server that they began on.
 //!
 //! A source sees only whether a follower has more than it has of the source's own transactions. One that led before may have some
 //! of its own that the present source never got: it is asked for them before anything is followed.
@@ -18,16 +18,16 @@ use crate::error::mysql_error;
 use crate::running::RunningMysql;
 use crate::standby::NO_SUCH_THREAD;
 
-/// How long the source may take to tell what it has.
+/// Timeout for querying the source's executed GTIDs.
 const ASK_MAX: Duration = Duration::from_secs(5);
 pub(super) const START_APPLIER: &str = "START REPLICA SQL_THREAD";
 const FOLLOWING: &str = "follow the writer";
-/// What a follower is told that asks for what its source does not have, by MariaDB's number and by MySQL's newer one.
+/// The error for requesting transactions that the source lacks: MariaDB's code, and MySQL's newer one.
 const NOT_THERE: u32 = 1236;
 const NOT_THERE_EITHER: u32 = 13114;
 
 pub(super) async fn follow(server: &RunningMysql, source: &Source) -> Result<(), EngineError> {
-    // It has applied what it had received, or has a copy of notes that are of another server's.
+    // Safe to reset: the relay log is fully applied, or the replication metadata was copied from another server.
     forget(server, FOLLOWING).await?;
     let more = more_than(server, source).await?;
     server.note_stray(!more.is_empty());
@@ -129,7 +129,7 @@ pub(super) async fn stand_alone(server: &RunningMysql) -> Result<(), EngineError
     forget(server, "stand alone").await
 }
 
-/// Has a server that has applied all that it had received forget whom it followed.
+/// Resets the replication configuration of a server that has applied its entire relay log.
 async fn forget(server: &RunningMysql, doing: &str) -> Result<(), EngineError> {
     server.run(doing, "STOP REPLICA IO_THREAD").await?;
     // Of a transaction whose source died it may have a part: it would wait a minute for the rest, with rows locked.
@@ -177,11 +177,11 @@ pub(super) async fn follow_state(
     }))
 }
 
-/// What a server says of how it follows.
+/// The rows of MySQL's replication status.
 struct ReplicaStatus(Vec<Row>);
 
 impl ReplicaStatus {
-    /// None where it was never told to follow.
+    /// Reads the status; none if replication was never configured.
     async fn read(server: &RunningMysql) -> Result<Option<ReplicaStatus>, EngineError> {
         let doing = "query the follower's status";
         let status = server.ask(doing, "SHOW REPLICA STATUS").await?;
@@ -205,7 +205,7 @@ impl ReplicaStatus {
     }
 }
 
-/// Sets of several servers' transactions come in lines.
+/// Joins a multi-line GTID set into one line.
 fn one_line(set: &str) -> String {
     set.replace('\n', "")
 }

@@ -26,7 +26,7 @@ pub struct LogSize {
     pub(super) bytes: u64,
 }
 
-/// A part of such a file.
+/// A byte range of a binlog file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogRange {
     pub(super) name: String,
@@ -79,7 +79,7 @@ pub struct LogMirror {
     pub(super) folder: PathBuf,
     /// How much of each file is here.
     held: BTreeMap<String, u64>,
-    /// The newest state of the primary's log of which all is here.
+    /// The primary's latest binlog file sizes that are completely mirrored.
     pub(super) whole: Vec<LogSize>,
 }
 
@@ -169,7 +169,7 @@ impl LogMirror {
         Ok(())
     }
 
-    /// Notes that all was added that this state of the primary's log has.
+    /// Records that the mirror is complete up to these file sizes of the primary.
     pub fn note_whole(&mut self, primary: Vec<LogSize>) {
         self.whole = primary;
     }

@@ -10,9 +10,9 @@ use crate::conninfo::quote;
 use crate::roles::{identifier, literal};
 use crate::{ADMIN_DATABASE, REPLICATION_ROLE, RunningPostgres, Upstream};
 
-/// Of publications and subscriptions, and the prefix of slots.
+/// The name of publications and subscriptions, and the prefix of slots.
 pub(super) const NAME: &str = "rds_blue_green";
-/// Each takes a lock.
+/// Tables in one batch. Bounded because each takes a lock.
 const TABLES_AT_ONCE: usize = 50;
 
 async fn slot_name(session: &Session) -> Result<String, EngineError> {

@@ -1,4 +1,4 @@
-//! PostgreSQL behind the trait.
+//! PostgreSQL's implementation of the switchover operations.
 
 use async_trait::async_trait;
 use quorate_engines::{

@@ -16,7 +16,7 @@ const DATABASES_AT_ONCE: usize = 4;
 /// The users' relations, as `c`. With the administrator's search path, `regclass` prints their schemas.
 pub(super) const RELATIONS: &str = "pg_class c WHERE c.oid >= 16384 AND c.relpersistence <> 't' AND c.relnamespace::regnamespace::text <> 'information_schema'";
 
-/// Its commits wait for the standby.
+/// An administrator's session whose commits wait for the standby.
 pub(super) struct Session(pub(super) Client);
 
 impl Session {

@@ -14,7 +14,7 @@ use super::holds::LOG_HOLD;
 use super::record::SnapshotFile;
 use crate::timelines::{Ancestry, history_file};
 
-/// The size of a file of the log, as `initdb` is left to choose it.
+/// The default WAL segment size of `initdb`.
 const SEGMENT_BYTES: u64 = 16 << 20;
 
 /// The folder of the snapshots that decoding restarts from.
@@ -67,7 +67,7 @@ pub(super) fn missing_segments(
     Ok(needed.filter(|name| !present.contains(name)).collect())
 }
 
-/// Where the file of the log begins that holds this position.
+/// The start of the WAL segment that holds this position.
 pub(super) fn segment_start(position: WalPosition) -> WalPosition {
     WalPosition(position.0 - position.0 % SEGMENT_BYTES)
 }

@@ -1,4 +1,4 @@
-//! The two slots that only keep something, which `module/slot_commands.c` sets.
+//! The two slots that only retain WAL or catalog rows, which `module/slot_commands.c` sets.
 
 use quorate_engines::{EngineError, WalPosition};
 use serde::{Deserialize, Serialize};
@@ -28,7 +28,7 @@ impl Xid {
     }
 }
 
-/// Whether the server runs with the log that logical slots need. Its configuration may say otherwise until a restart.
+/// Whether the server runs with the WAL level that logical slots need. Its configuration may say otherwise until a restart.
 pub(super) async fn logs_logically(admin: &Client) -> Result<bool, EngineError> {
     const QUERY: &str = "SELECT WHERE current_setting('wal_level') = 'logical'";
     Ok(!ask(admin, "ask for the level of the log", QUERY, &[])
@@ -36,7 +36,7 @@ pub(super) async fn logs_logically(admin: &Client) -> Result<bool, EngineError> 
         .is_empty())
 }
 
-/// Where the catalog hold stands; none if there is none.
+/// The oldest transaction id whose catalog rows the hold slot retains; none if the slot is missing.
 pub(super) async fn held_catalog(admin: &Client) -> Result<Option<Xid>, EngineError> {
     const QUERY: &str = "SELECT catalog_xmin::text::oid FROM pg_replication_slots
                           WHERE slot_name = $1 AND catalog_xmin IS NOT NULL";

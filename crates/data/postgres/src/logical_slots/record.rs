@@ -11,7 +11,7 @@ use crate::roles::{literal, run};
 /// The number is the format's version. Another format gets another table.
 const TABLE: &str = "public.logical_slots_1";
 
-/// All logical slots of a primary at one moment.
+/// A snapshot of all logical slots of a primary.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SlotRecord {
     /// The primary that wrote it.

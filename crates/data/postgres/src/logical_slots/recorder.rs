@@ -43,7 +43,8 @@ impl SlotRecorder {
         self.is_logical == Some(true)
     }
 
-    /// One round. `author` names this primary; without one there is no standby, and nothing is recorded or held.
+    /// Reconciles the record of logical slots once. `author` names this primary; without one there is no standby, and nothing is
+    /// recorded or held.
     ///
     /// # Errors
     /// [`EngineError::Sql`], [`EngineError::Io`], [`EngineError::Unexpected`]. The last record stays valid.

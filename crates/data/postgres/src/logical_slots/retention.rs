@@ -31,7 +31,7 @@ pub struct SlotRetention {
 }
 
 impl SlotRetention {
-    /// One round.
+    /// Reconciles once the WAL that the standby retains for the recorded slots.
     ///
     /// # Errors
     /// [`EngineError::Sql`], [`EngineError::Io`], [`EngineError::Unexpected`], also those of a fetch that has ended.

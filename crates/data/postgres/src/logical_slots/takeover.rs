@@ -23,9 +23,9 @@ pub struct SlotTakeover {
 /// The outcome of a promotion for the former primary's logical slots.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CarriedSlots {
-    /// The server has all but these.
+    /// All slots were recreated except these.
     AllBut(Vec<LostSlot>),
-    /// It may have had some, but left no record.
+    /// The former primary may have had slots, but left no record.
     Unrecorded,
 }
 

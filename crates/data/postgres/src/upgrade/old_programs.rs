@@ -17,7 +17,7 @@ use quorate_engines::{EngineAccount, EngineError, MountView, durable};
 
 use crate::discover::PostgresInstall;
 
-/// What `pg_upgrade` runs of the earlier version, apart from `pg_ctl`.
+/// The old version's programs that `pg_upgrade` runs, apart from `pg_ctl`.
 const PROGRAMS: [&str; 3] = ["postgres", "pg_controldata", "pg_resetwal"];
 /// Folders that systems keep libraries in, and below which others may be, as in `/usr/lib/x86_64-linux-gnu`.
 const LIBRARIES: [&str; 5] = ["/usr/local/lib", "/usr/lib", "/usr/lib64", "/lib", "/lib64"];

@@ -1,12 +1,12 @@
-//! What `pg_upgrade` says when it refuses.
+//! Extracts the reason for a failure from the output of `pg_upgrade`.
 
 use std::path::Path;
 
-/// How much is told of a file that the tool names.
+/// Maximum lines quoted from a file that the tool names.
 const FILE_LINES_MAX: usize = 5;
 
-/// Why it ended, from what it printed: the words below the step that failed. Where they name a file with the details, `read`
-/// has its text, and what is telling of that stands in the name's place.
+/// The reason for a failure: the output below the failed step. If that names a file with details, `read` loads it, and an excerpt
+/// replaces the name.
 pub(super) fn refusal(said: &str, read: impl Fn(&Path) -> Option<String>) -> String {
     let lines: Vec<&str> = said.lines().map(str::trim).collect();
     // Each step has a line, which ends with how it went.

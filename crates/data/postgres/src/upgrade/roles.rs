@@ -1,4 +1,4 @@
-//! What a server lacks once its data was brought to a later major version: rights that versions see otherwise, and statistics.
+//! Steps after a major upgrade: adjusts privileges that differ between versions, and gathers statistics.
 
 use quorate_engines::EngineError;
 

@@ -24,7 +24,7 @@ use crate::{ADMIN_ROLE, locales};
 /// How long an empty server may take to start, and to stop.
 const EMPTY_WAIT: Duration = Duration::from_secs(60);
 
-/// One member's way to a later major version.
+/// One member's major version upgrade.
 #[derive(Debug, Clone)]
 pub struct PostgresUpgrade {
     old: PostgresHost,
@@ -50,7 +50,7 @@ impl PostgresUpgrade {
         }
     }
 
-    /// Makes the empty database, and has a server of the later version run on it for a moment with `config`.
+    /// Makes the empty database, and has a server of the later version run on it briefly with `config`.
     ///
     /// # Errors
     /// [`EngineError::ExitedEarly`] when that server does not start; those of [`PostgresTools::initdb`].
@@ -64,7 +64,7 @@ impl PostgresUpgrade {
         let server = PostgresServer::new(self.new.clone(), self.place.clone(), Limits::default());
         let running = server.start(config.clone(), None, EMPTY_WAIT).await?;
         if locales::are_used(&self.place.data()) {
-            // Users' databases are made from these. What lies in `pg_catalog` is in no dump.
+            // Users' databases are created from these templates. Objects in `pg_catalog` are not dumped.
             for database in ["template1", "postgres", "template0"] {
                 add_collations(&running, database).await?;
             }
@@ -78,7 +78,7 @@ impl PostgresUpgrade {
         config.write(&self.place, &self.new.account, &modules, Some(false))
     }
 
-    /// Checks that the data can be brought over, while its server runs.
+    /// Checks that the data can be upgraded, while its server runs.
     ///
     /// # Errors
     /// [`EngineError::Tool`] says why it cannot.
@@ -91,7 +91,7 @@ impl PostgresUpgrade {
         self.run(&self.place, |_| self.rehearsal(port)).await
     }
 
-    /// Brings the data over; durable when this returns. No server runs on it. `config` is what it ran with.
+    /// Upgrades the data; durable when this returns. No server runs on it. `config` is what it ran with.
     ///
     /// # Errors
     /// [`EngineError::Tool`], [`EngineError::NoSpace`].
@@ -203,7 +203,7 @@ impl PostgresUpgrade {
                 detail: said.to_owned(),
             };
         }
-        // The folder is the account's: what its links lead to is nobody's business.
+        // The engine account owns the folder, so never read a symlink's target outside it.
         let within = |file: &Path| file.starts_with(self.place.data());
         let read = |file: &Path| {
             let is_file = fs::symlink_metadata(file).is_ok_and(|found| found.is_file());
@@ -219,7 +219,7 @@ impl PostgresUpgrade {
     }
 }
 
-/// `pg_upgrade` would leave them behind without a word, as AWS refuses them.
+/// Rejects an upgrade with logical slots, as AWS does: `pg_upgrade` would silently drop them.
 async fn refuse_logical_slots(server: &RunningPostgres) -> Result<(), EngineError> {
     const QUERY: &str =
         "SELECT slot_name::text FROM pg_replication_slots WHERE slot_type = 'logical' ORDER BY 1";

@@ -185,7 +185,7 @@ async fn what_is_not_in_a_commit_is_cancelled_and_terminated_as_ever() {
     assert!(heard(&output).contains("due to user request"), "{output:?}");
 
     pair.second.signal_all(Signal::SIGSTOP);
-    // What writes nothing waits for nobody.
+    // A read-only transaction does not wait for the standby.
     assert_eq!(
         pair.run(&["BEGIN", "SELECT 7", "COMMIT"]).await,
         "BEGIN\n7\nCOMMIT"

@@ -1,4 +1,4 @@
-//! No engine outlives the right to run: its node, its lease, its first process.
+//! No engine outlives its node, its lease or its first process.
 
 use std::fs;
 use std::process::{Child, Command, Stdio};
@@ -11,7 +11,7 @@ use quorate_engines::{Deadline, EngineError, ExitKind};
 use crate::bed::READY;
 use crate::support::{Bed, Member, eventually, harness, processes_in};
 
-/// A backend that does not look up for a long time.
+/// A query that keeps a backend busy for a long time.
 const BUSY: &str = "SELECT count(*) FROM pg_proc a, pg_proc b, pg_proc c";
 const GONE_WITHIN: Duration = Duration::from_secs(5);
 const FROZEN_FOR: Duration = Duration::from_secs(5);

@@ -8,7 +8,7 @@ use quorate_postgres::{RunningPostgres, keep_up};
 
 use crate::support::{Bed, DATABASE, Member, PASSWORD, install, psql_command, stdout};
 
-/// What RDS for PostgreSQL takes from its master user and PostgreSQL takes from superusers alone.
+/// Statements that RDS allows its master user, and PostgreSQL only superusers.
 const ALLOWED: [&str; 28] = [
     "CREATE EXTENSION pg_stat_statements",
     "CREATE EXTENSION postgres_fdw",
@@ -40,7 +40,7 @@ const ALLOWED: [&str; 28] = [
     "CREATE SUBSCRIPTION s CONNECTION 'host=localhost port=1 user=app password=x' PUBLICATION p WITH (connect = false)",
 ];
 
-/// What stays a superuser's.
+/// Statements that remain reserved for superusers.
 const FORBIDDEN: [&str; 20] = [
     "ALTER ROLE app SUPERUSER",
     "SELECT rolpassword FROM pg_authid",
@@ -64,7 +64,7 @@ const FORBIDDEN: [&str; 20] = [
     "ALTER SUBSCRIPTION s CONNECTION 'host=/tmp user=rdsadmin password=x'",
 ];
 
-/// A function that tries to get further, whoever calls it, and tells how far it came.
+/// A function that attempts privilege escalation as its caller, and reports how far it got.
 const GRAB: &str = "
     CREATE TABLE grabbed (who text);
     CREATE FUNCTION grab() RETURNS text LANGUAGE plpgsql AS $$
@@ -92,7 +92,7 @@ const GRAB: &str = "
     ALTER DATABASE orders SET search_path = public, pg_catalog;
 ";
 
-/// What the administrator gets, who comes by the server's own socket.
+/// Runs SQL as the administrator, over the server's Unix socket.
 fn as_administrator(member: &Member, database: &str, sql: &str) -> String {
     let mut psql = Command::new(install().program("psql"));
     psql.args(["-XAtq", "-v", "ON_ERROR_STOP=1", "-U", "rdsadmin"])
@@ -138,7 +138,7 @@ async fn what_rds_lets_its_master_user_do_goes_through_and_no_more() {
                   UNION ALL SELECT pubowner FROM pg_publication UNION ALL SELECT subowner FROM pg_subscription) f(o)";
     assert_eq!(stdout(&member.psql(&ca, owners)), "app");
 
-    // Who is no member of rds_superuser has PostgreSQL's own rights.
+    // A user outside rds_superuser has PostgreSQL's ordinary privileges.
     stdout(&member.psql(
         &ca,
         "CREATE ROLE plain; GRANT plain TO app; GRANT CREATE ON DATABASE orders TO plain",
@@ -187,7 +187,7 @@ async fn no_function_of_a_users_runs_with_a_superusers_permissions() {
     assert_eq!(stdout(&member.psql(&ca, role)), "f");
 }
 
-/// pg_partman has tables; pg_repack a trigger that takes its owner's rights and runs what its arguments say.
+/// pg_partman has tables; pg_repack a trigger that takes its owner's privileges and runs what its arguments say.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_an_extension_brings_is_its_creators_and_lends_nobody_permissions() {
     let bed = Bed::new();
@@ -206,7 +206,7 @@ async fn what_an_extension_brings_is_its_creators_and_lends_nobody_permissions()
     ] {
         stdout(&member.psql(&ca, sql));
     }
-    // Versions before 1.5.2 refuse who is no superuser.
+    // Versions before 1.5.2 refuse non-superusers.
     let inserted = member.psql(&ca, "INSERT INTO t VALUES (1)");
     let who = stdout(&member.psql(&ca, "SELECT who FROM seen"));
     assert_eq!(who, if inserted.status.success() { "app" } else { "" });

@@ -36,7 +36,7 @@ async fn the_master_user_comes_in_with_scram_over_tls_and_is_no_superuser() {
         assert!(!refused.status.success(), "{forbidden} was allowed");
     }
 
-    // Without TLS nobody comes in when it is forced.
+    // When TLS is forced, a plaintext login fails.
     let plain = std::process::Command::new(bed.host.install.program("psql"))
         .args(["-X", "-d"])
         .arg(format!(

@@ -27,9 +27,9 @@ pub(super) struct Effects {
     pub(super) ends_transaction: bool,
     /// It may commit even within a transaction, as DDL does.
     pub(super) may_commit: bool,
-    /// Idle connections would not notice it.
+    /// Whether the pool must replace its connections, because idle ones would not see the change.
     pub(super) renews_pool: bool,
-    /// A client of the proxy, and whether only its query is meant.
+    /// The target of a KILL: a client of the proxy, and whether only its query is killed.
     pub(super) kills: Option<(u32, bool)>,
 }
 

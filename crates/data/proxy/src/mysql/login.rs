@@ -27,7 +27,7 @@ const BEHAVIOUR: Flags = Flags::CLIENT_FOUND_ROWS
     .union(Flags::CLIENT_MULTI_STATEMENTS)
     .union(Flags::CLIENT_MULTI_RESULTS)
     .union(Flags::CLIENT_PS_MULTI_RESULTS);
-/// Both sides have these. None changes the form of a response, so packets pass as they are.
+/// Capabilities used with both clients and servers. None changes the form of a response, so packets pass as they are.
 pub(super) const BASIC: Flags = Flags::CLIENT_LONG_PASSWORD
     .union(Flags::CLIENT_LONG_FLAG)
     .union(Flags::CLIENT_CONNECT_WITH_DB)

@@ -6,7 +6,7 @@ use super::packet::{EOF, ERR, End, LOCAL_INFILE, OK, com, is_eof};
 use crate::failure::Result;
 use crate::fields::Fields;
 
-/// The next packet.
+/// The kind of packet expected next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Next {
     Result,
@@ -14,7 +14,7 @@ pub(super) enum Next {
     Row,
     /// The first of the response to a PREPARE.
     Prepared,
-    /// So many, of any kind.
+    /// A fixed number of packets of any kind.
     Packets(usize),
     /// The client's file, and then a result.
     File,

@@ -28,7 +28,7 @@ struct Session<'a> {
     shared: &'a Shared<Connection>,
     client: &'a Client,
     peer: &'a mut Peer,
-    /// With the present database.
+    /// The client's login, with its current database.
     login: Arc<Login>,
     status: StatusFlags,
     variables: Variables,

@@ -20,7 +20,7 @@ pub(super) const CHARACTER_SET: [&str; 3] = [
 ];
 
 impl Connection {
-    /// The names have only letters, digits and underscores.
+    /// Reads session variables. The names must have only letters, digits and underscores.
     pub(super) async fn read_variables(&mut self, names: &BTreeSet<String>) -> Result<Variables> {
         // MariaDB got MySQL's names for these two in 11.1.
         let own_name = |name: &String| match name.strip_prefix("transaction_") {

@@ -12,7 +12,7 @@ use super::lend::{Pool, PoolState};
 use super::state::{Grant, Idle, Login, Pooled};
 use crate::config::Route;
 
-/// The place of a lease's server in the present route, from best to worst.
+/// The status of a lease's server in the present route, from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Standing {
     Target,
@@ -21,7 +21,7 @@ pub(crate) enum Standing {
     Gone,
 }
 
-/// Follows the standing of one server.
+/// Watches one server's status in the route.
 #[derive(Clone)]
 pub(crate) struct ServerWatch {
     pub(crate) address: SocketAddr,
@@ -49,12 +49,13 @@ impl ServerWatch {
     }
 }
 
-/// Dropping it closes the connection, and so rolls back its transaction. `release` returns it to the pool.
+/// A client's hold on a pooled connection. Dropping it closes the connection, and so rolls back its transaction. `release`
+/// returns it to the pool.
 pub(crate) struct Lease<C: Pooled> {
     pool: Arc<Pool<C>>,
     pub(crate) login: Arc<Login>,
     pub(crate) server: ServerWatch,
-    /// Counts from 1.
+    /// The lease's sequence number, from 1.
     pub(crate) number: u64,
     /// The number of the connection's lease before this one.
     pub(crate) previous: Option<u64>,

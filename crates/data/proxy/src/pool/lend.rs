@@ -70,7 +70,7 @@ impl<C: Pooled> Pool<C> {
         ))
     }
 
-    /// Waits for a connection, or for the right to open one.
+    /// Waits for a connection, or for a permit to open one.
     pub(crate) async fn lend(self: &Arc<Self>, login: &Arc<Login>) -> Result<Lease<C>> {
         loop {
             if let Some(why) = self.route.borrow().refusal {

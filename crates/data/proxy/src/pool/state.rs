@@ -25,7 +25,7 @@ const RESERVED_CONNECTIONS: usize = 10;
 pub(crate) struct Login {
     pub(crate) user: String,
     pub(crate) database: Vec<u8>,
-    /// As the protocol encodes them.
+    /// The login options, in the protocol's encoding.
     pub(crate) options: Vec<u8>,
 }
 
@@ -38,20 +38,20 @@ pub(crate) trait Pooled: Send + 'static {
     fn connections_max(&self) -> usize;
 }
 
-/// A pool's figures.
+/// A pool's statistics.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Usage {
     /// Open connections.
     pub open: usize,
-    /// Those that a client has.
+    /// Connections in use by a client.
     pub borrowed: usize,
-    /// Those that a client keeps between its transactions.
+    /// Connections pinned to a client between its transactions.
     pub pinned: usize,
     /// The most that may be open; 0 before the first.
     pub allowed: usize,
     /// Borrows since the start.
     pub borrows: u64,
-    /// Their total wait.
+    /// The total time that borrows have waited.
     pub waited: Duration,
 }
 
@@ -109,7 +109,7 @@ impl<C: Pooled, R> State<C, R> {
         }
     }
 
-    /// Connections to one server.
+    /// The maximum number of connections to one server.
     pub(super) fn limit(&self) -> usize {
         let usable = self.server_max.saturating_sub(RESERVED_CONNECTIONS);
         ((self.server_max as f64 * self.share).round() as usize)

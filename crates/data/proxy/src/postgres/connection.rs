@@ -29,7 +29,7 @@ pub(crate) struct Connection {
     connections_max: usize,
 }
 
-/// Makes logins cheap.
+/// Data cached across sessions to make logins cheap.
 #[derive(Default)]
 pub(crate) struct Cache {
     pub(super) keys: Keys,

@@ -4,7 +4,7 @@ use crate::config::Protocol;
 use crate::fields::text;
 use crate::lexer::{END, Lexer, Token, WordBuffer};
 
-/// Custom settings of one query, and of one session.
+/// Maximum custom settings of one query, and of one session.
 pub(super) const CUSTOM_SETTINGS_MAX: usize = 256;
 pub(super) const TOO_MANY_SETTINGS: &str = "too many custom settings";
 /// Lookahead for the arguments of `set_config`, in all: nested calls must not make the scan quadratic.
@@ -23,7 +23,7 @@ pub(super) struct Effects {
     pub(super) deallocates: Vec<Vec<u8>>,
     pub(super) drops_statements: bool,
     pub(super) reads_sequence: bool,
-    /// Idle connections would block it, or would not notice it.
+    /// Whether the pool must replace its connections, because idle ones would block the statement or miss its effect.
     pub(super) renews_pool: bool,
     /// Its first statement opens a transaction block.
     pub(super) begins: bool,

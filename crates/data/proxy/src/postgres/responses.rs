@@ -11,7 +11,7 @@ use crate::fields::text;
 const UNEXPECTED: Failure = Failure::Protocol("the server's response was not expected");
 
 impl Attached<'_> {
-    /// True if the client gets it.
+    /// Handles a server's message. True if it is forwarded to the client.
     pub(super) fn on_response(&mut self, message: Message<'_>) -> Result<bool> {
         let progress = &mut *self.progress;
         if message.tag == b'E' && matches!(error_field(message.body, b'V'), b"FATAL" | b"PANIC") {

@@ -26,7 +26,7 @@ pub(super) struct ServerState {
     pub(super) settings: Option<Arc<Settings>>,
     /// Whether it has reported a changed setting since its last restoration.
     pub(super) has_reported_settings: bool,
-    /// With the serial of their Parse.
+    /// The server's prepared statements, each with the serial of its Parse.
     pub(super) statements: LruCache<Digest, u64>,
 }
 
@@ -84,9 +84,9 @@ pub(super) enum Due {
         serial: u64,
         name: Option<Vec<u8>>,
     },
-    /// Of the client's Close, with the statement that it removes.
+    /// The response to the client's Close, with the statement that it removes.
     Close(Option<(Vec<u8>, Arc<Statement>)>),
-    /// Of the proxy's own Close or Parse.
+    /// The response to the proxy's own Close or Parse.
     Hidden,
     Sync,
     Query,
@@ -104,7 +104,7 @@ pub(super) enum Phase {
     InTransaction,
     /// It is the client's turn, and it keeps the connection between transactions.
     Pinned,
-    /// The connection can go back.
+    /// The connection can return to the pool.
     Done,
     /// The client has said goodbye, or has got the server's fatal error.
     Closed,

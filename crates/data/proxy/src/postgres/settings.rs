@@ -39,7 +39,7 @@ fn literal(text: &str) -> String {
     }
 }
 
-/// Its rows are names with values, which are UTF-8 in hex.
+/// The query that reads a session's state. Its rows are names with values, which are UTF-8 in hex.
 pub(super) fn inspection(custom: &BTreeSet<String>) -> String {
     let custom = String::from_iter(custom.iter().map(|name| {
         format!(
@@ -68,7 +68,8 @@ pub(super) fn discard(settings: &Settings) -> Option<Vec<String>> {
     Some(statements)
 }
 
-/// If it fails, its transaction stays aborted, so the statements that are pipelined behind it fail too.
+/// The SQL that gives a connection a session's settings. If it fails, its transaction stays aborted, so the statements that are
+/// pipelined behind it fail too.
 pub(super) fn restoration(after_reset: &str, settings: &Settings) -> String {
     // The role may lack the permission for other settings, and a timeout may be too short for them.
     let mut ordered = Vec::from_iter(settings);

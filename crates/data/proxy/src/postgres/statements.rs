@@ -28,7 +28,7 @@ pub(super) struct Statement {
     /// The query and its parameters' types, as in Parse.
     pub(super) definition: Vec<u8>,
     pub(super) effects: Effects,
-    /// Those that the digest covers.
+    /// The session settings that the digest covers.
     pub(super) settings: Arc<Settings>,
     /// A server's older copy is not used: the client may have prepared it again because a table has changed.
     pub(super) serial: u64,

@@ -12,11 +12,11 @@ use crate::value::{fields, merge, set, take};
 /// The ways in which calls name one resource.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// Chosen before its creation.
+    /// The name, chosen before the resource is created.
     pub name: String,
-    /// Chosen by its service, for some types.
+    /// The id that the service assigns, for some types.
     pub id: Option<String>,
-    /// Known once it was read.
+    /// The ARN, known once the resource has been read.
     pub arn: Option<String>,
 }
 
@@ -58,7 +58,7 @@ impl ResourceType {
         }
     }
 
-    /// None if the type cannot be read, or the resource has no id yet.
+    /// The request that describes a resource. None if the type cannot be read, or the resource has no id yet.
     #[must_use]
     pub fn reading(&self, identity: &Identity, settings: &Value) -> Option<Request> {
         let call = self
@@ -68,7 +68,7 @@ impl ResourceType {
         Some(self.request(call, identity, settings, &Value::Null))
     }
 
-    /// None if there is nothing to delete but parts.
+    /// The request that deletes a resource. None if there is nothing to delete but parts.
     #[must_use]
     pub fn deletion(
         &self,

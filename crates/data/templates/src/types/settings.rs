@@ -9,7 +9,7 @@ use super::tables;
 use crate::error::{Result, bail};
 use crate::value::{children_mut, fields, items, merge, set, take, text};
 
-/// Of one list. Each item may be a call, and finding the next one compares them all.
+/// Maximum items in one list. Each item may be a call, and finding the next one compares them all.
 const ITEMS_MAX: usize = 500;
 
 impl ResourceType {
@@ -68,7 +68,7 @@ impl ResourceType {
         }
     }
 
-    /// The differences that a new name cannot bridge.
+    /// Converts the properties that differ from the API in more than their names.
     fn reshape(&self, settings: &mut Value, name: &str, region: &str) -> Result<()> {
         match self.kind.as_str() {
             "AWS::DynamoDB::Table" => tables::reshape(settings)?,

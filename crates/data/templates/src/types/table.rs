@@ -67,7 +67,7 @@ pub struct ResourceType {
     pub(super) passive: BTreeSet<String>,
     /// Properties that force a replacement, of those that the schema calls conditional.
     replaces: BTreeSet<String>,
-    /// The first one whose `when` holds.
+    /// Candidate calls for creation. The first one whose `when` holds is used.
     pub(super) create: Vec<Call>,
     pub(super) read: Option<Call>,
     pub(super) modify: Option<Call>,
@@ -104,7 +104,7 @@ pub struct ResourceType {
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Call {
     pub(super) call: String,
-    /// Where it is not the type's.
+    /// The call's API, if it differs from the resource type's.
     pub(super) api: Option<String>,
     /// Parameters. `$Path` stands for a setting, or for `name`, `id`, `arn` or `item`. The key `...` spreads an object.
     pub(super) with: Value,

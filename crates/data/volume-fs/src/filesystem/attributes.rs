@@ -8,10 +8,10 @@ use crate::inode::{Attributes, Ino, to_nanos};
 use crate::state::State;
 use crate::unit::{Unit, zeros};
 
-/// What is to be changed; what is absent stays.
+/// The attributes to change. Absent fields stay as they are.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct SetAttributes {
-    /// Permissions; a type in it is not looked at.
+    /// Permission bits; the file type bits are ignored.
     pub mode: Option<u32>,
     /// Owner.
     pub uid: Option<u32>,
@@ -26,7 +26,7 @@ pub struct SetAttributes {
 }
 
 impl FileSystem {
-    /// What is known of a file.
+    /// Reads a file's attributes.
     ///
     /// # Errors
     /// When there is no such file.
@@ -35,10 +35,10 @@ impl FileSystem {
         Ok(state.inode(ino.0)?.attributes(state.page_bytes))
     }
 
-    /// Changes what is known of a file, its length too. All of it or nothing.
+    /// Atomically changes a file's attributes, including its length.
     ///
     /// # Errors
-    /// When there is no such file, or no room.
+    /// When there is no such file, or no space.
     pub fn set_attributes(&self, ino: Ino, set: SetAttributes) -> Result<Attributes, FsError> {
         self.shared.change(|state, unit, now| {
             state.holds.end(ino.0);

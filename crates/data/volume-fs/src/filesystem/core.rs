@@ -1,4 +1,4 @@
-//! Opening, and the way of each unit into the log.
+//! Opens the file system, and commits each atomic unit of page writes to the log.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
@@ -21,7 +21,7 @@ pub struct FileSystem {
     timer: Option<JoinHandle<()>>,
 }
 
-/// How much there is of what.
+/// The file system's space and inode usage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Statistics {
     /// Bytes of a page.
@@ -38,9 +38,9 @@ pub(crate) struct Shared {
     pub(crate) pages: Arc<dyn Pages>,
     state: Mutex<State>,
     pub(crate) read_only: bool,
-    /// Told when the last hold has ended.
+    /// Notified when the last hold (a partly received write) has ended.
     pub(crate) holds_ended: Condvar,
-    /// Told when a hold opens while the timer sleeps without an end.
+    /// Notified when a hold opens while the timer sleeps without a deadline.
     timer: Condvar,
     timer_idle: AtomicBool,
     holds_open: AtomicBool,
@@ -60,7 +60,7 @@ impl FileSystem {
     /// Opens the file system for reading and writing. Files that had no name any more are freed.
     ///
     /// # Errors
-    /// When the pages cannot be had, hold no file system, or a damaged one.
+    /// When the pages cannot be read, hold no file system, or a damaged one.
     pub fn open(pages: Arc<dyn Pages>) -> Result<FileSystem, FsError> {
         let state = found(load::load(pages.as_ref())?)?;
         FileSystem::start(pages, state, false)
@@ -129,7 +129,7 @@ impl FileSystem {
         self.shared.read_only
     }
 
-    /// How much there is of what.
+    /// The current space and inode usage.
     #[must_use]
     pub fn statistics(&self) -> Statistics {
         let state = self.shared.lock();
@@ -364,7 +364,7 @@ impl Shared {
 }
 
 impl State {
-    /// Takes over what a volume does not hold from the state before.
+    /// Carries over the memory-only fields from the previous state.
     pub(crate) fn take_over(&mut self, old: &mut State) {
         self.next_ino = old.next_ino.max(self.next_ino);
         self.next_cookie = self.next_cookie.max(old.next_cookie);

@@ -20,7 +20,7 @@ impl FileSystem {
     /// Reads up to `len` bytes; fewer at the file's end.
     ///
     /// # Errors
-    /// When there is no such file, or its pages cannot be had.
+    /// When there is no such file, or its pages cannot be read.
     pub fn read(&self, ino: Ino, offset: u64, len: usize) -> Result<Vec<u8>, FsError> {
         loop {
             let plan = self.shared.lock().plan_read(ino.0, offset, len)?;
@@ -52,7 +52,7 @@ impl FileSystem {
     /// Writes. With `thread`, the bytes may be a part of what that thread writes: see [`crate::hold`].
     ///
     /// # Errors
-    /// When there is no such file or no room; nothing is written then.
+    /// When there is no such file or no space; nothing is written then.
     pub fn write(
         &self,
         ino: Ino,
@@ -78,7 +78,7 @@ impl FileSystem {
                 state.holds.end(ino.0);
             }
             if Holds::would_open(offset, end, page_bytes) {
-                // Without this, a new hold could follow each one, and no point would ever be set.
+                // Without this, a new hold could follow each one, and no consistency point would ever be set.
                 shared.mark_if_owed(&mut state);
             }
             while Holds::would_open(offset, end, page_bytes)

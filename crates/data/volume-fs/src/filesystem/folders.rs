@@ -9,9 +9,9 @@ use crate::inode::{Attributes, Ino};
 pub struct Listed {
     /// The name.
     pub name: Vec<u8>,
-    /// What it stands for.
+    /// The attributes of the entry's inode.
     pub attributes: Attributes,
-    /// A listing goes on after this.
+    /// The cursor for resuming a listing after this entry.
     pub cookie: u64,
 }
 

@@ -14,7 +14,7 @@ const NAME_BYTES_MAX: usize = 255;
 const TARGET_BYTES_MAX: usize = 4095;
 const SET_GROUP: u32 = 0o2000;
 
-/// Whose something is that is made.
+/// The owner of a new file or folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Owner {
     /// User.
@@ -23,7 +23,7 @@ pub struct Owner {
     pub gid: u32,
 }
 
-/// What a renaming does when the name is taken.
+/// The behaviour of a rename when the target name exists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RenameHow {
     /// Replaces what was there.
@@ -76,7 +76,7 @@ impl FileSystem {
     /// Makes a file, a pipe, a socket, a device; with a folder's mode, a folder. It counts as looked up.
     ///
     /// # Errors
-    /// When the name is taken or there is no room.
+    /// When the name is taken or there is no space.
     pub fn make(
         &self,
         parent: Ino,
@@ -134,7 +134,7 @@ impl FileSystem {
     /// A symbolic link's target.
     ///
     /// # Errors
-    /// When it is none, or its page cannot be had.
+    /// When the inode is not a symlink, or its page cannot be read.
     pub fn read_link(&self, ino: Ino) -> Result<Vec<u8>, FsError> {
         if !self.shared.lock().inode(ino.0)?.is_link() {
             return Err(FsError::Invalid);
@@ -145,7 +145,7 @@ impl FileSystem {
     /// Gives a file one more name. It counts as looked up.
     ///
     /// # Errors
-    /// When the name is taken, it is a folder, or there is no room.
+    /// When the name is taken, it is a folder, or there is no space.
     pub fn link(&self, ino: Ino, parent: Ino, name: &[u8]) -> Result<Attributes, FsError> {
         self.shared.change(|state, unit, now| {
             let inode = state.inode(ino.0)?;
@@ -164,7 +164,7 @@ impl FileSystem {
         })
     }
 
-    /// Removes a name that stands for no folder. What it stood for is freed when it was the last one and nobody has it open.
+    /// Removes a name that is not a folder's. The inode is freed if this was its last link and nobody has it open.
     ///
     /// # Errors
     /// When there is no such name, or it is a folder's.
@@ -229,7 +229,7 @@ impl State {
         if self.entry(parent, name)?.is_some() {
             return Err(FsError::Exists);
         }
-        // A folder that was removed while somebody stands in it takes nothing.
+        // A removed folder that is still in use accepts no new entries.
         if parent != ROOT && self.inode(parent)?.links == 0 {
             return Err(FsError::NotFound);
         }

@@ -7,7 +7,7 @@ use crate::mapping::FREED_MAX;
 use crate::state::State;
 use crate::unit::Unit;
 
-/// What `fallocate` is to do.
+/// The mode of `fallocate`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AllocateHow {
     /// Give pages to the range; the file grows to its end.
@@ -23,7 +23,7 @@ pub enum AllocateHow {
     },
 }
 
-/// What is sought.
+/// The target of a seek: data or a hole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Seek {
     /// A block with a page.
@@ -36,7 +36,7 @@ impl FileSystem {
     /// Gives pages to a range of a file, or takes them away.
     ///
     /// # Errors
-    /// When there is no such file, or no room; nothing is changed then.
+    /// When there is no such file, or no space; nothing is changed then.
     pub fn allocate(
         &self,
         ino: Ino,
@@ -83,7 +83,7 @@ impl FileSystem {
         })
     }
 
-    /// The first place from `offset` on that has data, or none.
+    /// The offset of the first data or hole at or after `offset`.
     ///
     /// # Errors
     /// When the file ends before, or has no more data.

@@ -7,10 +7,10 @@ use crate::error::FsError;
 use crate::inode::Ino;
 
 impl FileSystem {
-    /// Waits until a file or folder survives as it is. With `data_only` its times may be older.
+    /// Waits until a file or folder is durable, as fsync does. With `data_only` its times may be older.
     ///
     /// # Errors
-    /// When that cannot be had any more: nothing can be written from then on.
+    /// When durability can no longer be achieved. All later writes fail.
     pub fn sync(&self, ino: Ino, data_only: bool) -> Result<(), FsError> {
         if self.shared.read_only {
             return Ok(());
@@ -30,7 +30,7 @@ impl FileSystem {
         self.wait_for(lsn)
     }
 
-    /// Waits until everything survives as it is.
+    /// Waits until all changes are durable.
     ///
     /// # Errors
     /// As [`FileSystem::sync`].
@@ -56,7 +56,7 @@ impl FileSystem {
 
     fn wait_for(&self, lsn: Lsn) -> Result<(), FsError> {
         if lsn == Lsn(0) {
-            // Not changed since the mount: a mount shows only what survives.
+            // Not changed since the mount: a mount shows only durable state.
             return Ok(());
         }
         self.shared.pages.sync(lsn).map_err(|error| {

@@ -20,7 +20,7 @@ use crate::page_map::PageMap;
 
 /// Pages that are read at once.
 pub(super) const BATCH_PAGES: usize = 64;
-/// A comparison rests so many times as long as it works, so that commits and replay go first.
+/// A comparison sleeps for this multiple of its working time, so that commits and replay go first.
 const REST_FACTOR: u32 = 3;
 const REST_MAX: Duration = Duration::from_millis(10);
 /// With more pages to compare the reader is falling behind, and does not rest.
@@ -61,7 +61,7 @@ impl Follower {
         &self.files
     }
 
-    /// The last write so far.
+    /// The sequence number of the overlay's latest write.
     #[must_use]
     pub fn stamp(&self) -> Stamp {
         self.overlay.layers().own.last
@@ -158,7 +158,7 @@ impl Follower {
         Ok(())
     }
 
-    /// The own pages that the view has too, each with its counterpart. Only those written after `since` are looked at.
+    /// The own pages that the view has too, each with its counterpart. Only those written after `since` are compared.
     fn caught_up(
         &self,
         view: &dyn Pages,

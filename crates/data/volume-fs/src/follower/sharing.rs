@@ -15,7 +15,7 @@ pub struct Sharing {
     pub version_of: fn(&[u8]) -> Option<u64>,
     /// The file that says where recovery starts. It is not shared, and is written in place.
     pub checkpoint_file: &'static str,
-    /// The bytes of its first page that say so.
+    /// The bytes of the checkpoint file's first page that locate the start of recovery.
     pub checkpoint_bytes: Range<usize>,
 }
 

@@ -13,7 +13,7 @@ use nix::unistd::geteuid;
 /// Its arguments are the folder to lock, the mount's source, and the command that unmounts.
 const SCRIPT: &str = r#"read -r _; exec <"$1" && flock 0 && grep -qF " $2 " /proc/self/mountinfo && shift 2 && exec "$@""#;
 
-/// Ends without unmounting when it is dropped.
+/// A helper process that unmounts if this process dies. Dropping it ends the helper without unmounting.
 pub(super) struct Janitor(Child);
 
 impl Janitor {

@@ -28,16 +28,16 @@ static MOUNTS: AtomicU64 = AtomicU64::new(0);
 /// Why a file system cannot be mounted or unmounted.
 #[derive(Debug, thiserror::Error)]
 pub enum MountError {
-    /// This machine does not let us.
+    /// This machine does not allow FUSE mounts.
     #[error(transparent)]
     Unsupported(#[from] WhyNot),
-    /// Somebody uses a file or stands in a folder.
+    /// A process has a file open, or its working folder, in the mount.
     #[error("{0} is in use")]
     Busy(PathBuf),
     /// The kernel refused.
     #[error("{0}: {1}")]
     Refused(PathBuf, io::Error),
-    /// Unmounted, but what was written last is not known to survive.
+    /// Unmounted, but the last writes are not known to be durable.
     #[error("after unmounting: {0}")]
     LastSync(FsError),
 }
@@ -45,7 +45,7 @@ pub enum MountError {
 /// A file system at its mount point. Dropping it unmounts, waiting for nobody.
 pub struct Mounted {
     mountpoint: PathBuf,
-    /// What `/proc/self/mountinfo` shows as its source; no other mount has the same.
+    /// The mount's unique source name in `/proc/self/mountinfo`.
     source: String,
     file_system: Arc<FileSystem>,
     session: Option<BackgroundSession>,
@@ -55,7 +55,7 @@ pub struct Mounted {
 /// Mounts a file system. A dead mount at the place is removed first.
 ///
 /// # Errors
-/// When the machine does not let us, or the place is no folder.
+/// When the machine does not allow mounts, or the mount point is not a folder.
 pub fn mount(
     file_system: Arc<FileSystem>,
     mountpoint: &Path,
@@ -184,8 +184,7 @@ fn is_on_top(source: &str) -> bool {
     ours.is_some_and(|ours| mounts.iter().find(|(at, _)| *at == ours.0) == Some(ours))
 }
 
-/// Takes away what is mounted at a place. A mount whose process was killed stays until somebody does; most often there is none, and
-/// that is no error.
+/// Unmounts whatever is at a mount point, such as the stale mount of a killed process. Finding nothing is no error.
 pub fn take_away(mountpoint: &Path) {
     let _ = detach(mountpoint);
 }
@@ -239,7 +238,7 @@ impl Mounted {
         &self.mountpoint
     }
 
-    /// What is mounted.
+    /// The mounted file system.
     #[must_use]
     pub fn file_system(&self) -> &Arc<FileSystem> {
         &self.file_system
@@ -273,7 +272,7 @@ impl Mounted {
         self.file_system.sync_all().map_err(MountError::LastSync)
     }
 
-    /// Takes the mount out of the tree at once. Whoever uses a file goes on until the process ends; nothing is waited for.
+    /// Unmounts lazily, without waiting. Open files stay usable until the process ends.
     ///
     /// # Errors
     /// When the kernel refuses.
@@ -300,7 +299,7 @@ impl Mounted {
 
 impl Drop for Mounted {
     fn drop(&mut self) {
-        // Nobody is there to be told; a mount that stays behind is removed by the next one.
+        // There is no caller to report to, and the next mount removes a leftover one.
         let _ = self.detach_now();
     }
 }

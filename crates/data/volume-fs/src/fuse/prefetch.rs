@@ -14,7 +14,7 @@ const STEPS_AHEAD: u64 = 4;
 const STREAMS_MAX: usize = 8;
 const QUEUE_MAX: usize = 16;
 
-/// Its thread ends with it.
+/// Reads ahead on a background thread, which ends when this is dropped.
 pub(super) struct Prefetcher {
     streams: Mutex<Streams>,
     queue: SyncSender<(Ino, u64)>,

@@ -244,7 +244,8 @@ impl Filesystem for Server {
         );
     }
 
-    /// Nothing is kept for an open file: the kernel need not ask again. What is unlinked and open is known by its look-ups.
+    /// Open files have no state here, so the kernel need not send further opens. Lookup counts track files that are open and
+    /// unlinked.
     fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
         if self.direct {
             return reply.opened(FileHandle(0), DIRECT);
@@ -317,7 +318,7 @@ impl Filesystem for Server {
         _: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
-        // What comes from mapped memory is no `write()`.
+        // A write-back of mapped memory is not part of a `write()`.
         let mapped = write_flags.contains(WriteFlags::FUSE_WRITE_CACHE);
         // The kernel cuts a direct write only at the size of a request, and sends no sync after it.
         let is_whole =
@@ -434,7 +435,7 @@ impl Filesystem for Server {
         );
     }
 
-    // The kernel remembers that there are none, and asks no more before each write.
+    // The kernel caches that extended attributes are unsupported, and stops asking before each write.
     fn setxattr(
         &self,
         _: &Request,

@@ -1,4 +1,4 @@
-//! The kernel's words for ours, and back.
+//! Conversions between FUSE's types and ours.
 
 use std::time::SystemTime;
 
@@ -66,7 +66,7 @@ pub(super) fn attr(attributes: &Attributes) -> FileAttr {
     }
 }
 
-/// What the kernel takes for "there is no such name", and may remember.
+/// A negative lookup entry, which the kernel may cache.
 pub(super) fn absent() -> FileAttr {
     let never = SystemTime::UNIX_EPOCH;
     FileAttr {

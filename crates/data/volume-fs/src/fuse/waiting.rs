@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Runs what may wait: on the calling thread while that leaves others free, else on one of its own. There are never more than the kernel has
-/// requests under way.
+/// Runs requests that may block: on the calling thread while that leaves others free, else on one of its own. There are never
+/// more than the kernel has requests under way.
 #[derive(Clone)]
 pub(super) struct Waiting {
     under_way: Arc<AtomicUsize>,

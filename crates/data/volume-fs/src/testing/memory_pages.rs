@@ -32,7 +32,7 @@ struct Inner {
 }
 
 impl MemoryPages {
-    /// Zeros that remember what is written.
+    /// An empty volume that records its write history.
     #[must_use]
     pub fn new(page_bytes: usize, pages_max: u64) -> MemoryPages {
         MemoryPages {
@@ -44,7 +44,7 @@ impl MemoryPages {
         }
     }
 
-    /// Zeros that do not remember how they came to be what they are.
+    /// An empty volume that keeps no write history.
     #[must_use]
     pub fn forgetful(page_bytes: usize, pages_max: u64) -> MemoryPages {
         MemoryPages {
@@ -84,7 +84,7 @@ impl MemoryPages {
             .sum()
     }
 
-    /// How many units a crash may leave, each number, when it comes at or after a moment when [`MemoryPages::synced`] was `synced`.
+    /// Every number of units that a crash may leave, if it comes once [`MemoryPages::synced`] has reached `synced`.
     #[must_use]
     pub fn crash_points(&self, synced: usize) -> Vec<usize> {
         let inner = self.lock();

@@ -1,4 +1,4 @@
-//! What files, folders and links should be, in the simplest form.
+//! A simple reference model of files, folders and links.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -111,7 +111,7 @@ impl Model {
         Ok(())
     }
 
-    /// Says what lost its name.
+    /// Renames, and returns the node that was replaced.
     pub(crate) fn rename(
         &mut self,
         (parent, name): (Id, &str),

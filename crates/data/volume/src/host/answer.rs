@@ -1,4 +1,4 @@
-//! The answers to writers and readers.
+//! RPC handlers for writers and readers.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::protocol::{Lsn, PageId, SegmentId, without_zeros};
 use crate::store::{Position, StoreError};
 
 impl SegmentHost {
-    /// Takes records. What is done before the first wait is done in the order in which calls arrive.
+    /// Appends records. The work before the first await runs in the order in which calls arrive.
     pub(super) fn append(
         self: Arc<Self>,
         to: AppendTo,

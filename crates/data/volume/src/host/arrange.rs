@@ -9,7 +9,7 @@ use crate::layout::{GroupLayout, Layout};
 use crate::protocol::{GroupIndex, SegmentId};
 use crate::store::{Entry, Position};
 
-/// What is known of a copy that a layout places here.
+/// How a segment that a layout places on this node is initialized.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Birth {
     /// The catalog knows that it was made.

@@ -23,16 +23,16 @@ const DAMAGED: &str =
 pub(super) struct Cell {
     pub(super) id: SegmentId,
     state: Mutex<CellState>,
-    /// Held while its pages or its base change: by coalescing, by a filling, or by relying on a sibling.
+    /// A lock held while its pages or its base change: by coalescing, by a filling, or by relying on a sibling.
     pub(super) rebasing: tokio::sync::Mutex<()>,
     /// Held while a damaged page is fetched.
     pub(super) mending: tokio::sync::Mutex<()>,
 }
 
-/// What changes of a segment.
+/// A segment's mutable state.
 pub(super) struct CellState {
     pub(super) core: Segment,
-    /// How far the store was handed something that an answer may tell of.
+    /// The store position that must be synced before a response reports this state.
     pub(super) handed: Position,
     /// Until when a peer copies pages.
     pub(super) pinned_until: Option<Instant>,
@@ -46,7 +46,7 @@ pub(super) struct CellState {
     pub(super) trouble: Option<String>,
     /// The views for which the last coalescing kept old versions.
     pub(super) kept_for: Vec<Lsn>,
-    /// When VDLs were told.
+    /// The times at which VDLs were announced.
     pub(super) times: Times,
     /// Whether no writer has seen it complete since its node started. Its disk may have been rolled back.
     pub(super) is_unverified: bool,
@@ -55,7 +55,7 @@ pub(super) struct CellState {
     damaged: bool,
 }
 
-/// What is stored of a segment beside its records.
+/// A segment's persistent state, besides its records.
 #[derive(Default, Serialize, Deserialize)]
 struct Kept {
     state: SegmentState,
@@ -63,7 +63,7 @@ struct Kept {
 }
 
 impl Cell {
-    /// What is stored of a segment that begins as this.
+    /// Encodes a new segment's initial persistent state.
     pub(super) fn first_state(core: &Segment) -> Bytes {
         write_kept(&Kept {
             state: core.state().clone(),
@@ -170,7 +170,7 @@ impl Cell {
 }
 
 impl CellState {
-    /// The core, unless the segment takes part in nothing.
+    /// The protocol core, or an error if the segment has failed.
     pub(super) fn sound(&mut self) -> Result<&mut Segment, SegmentError> {
         match &self.trouble {
             Some(trouble) => Err(SegmentError::Disk(trouble.clone())),

@@ -1,4 +1,4 @@
-//! Records become pages in the background, and pages are looked over for damage.
+//! Coalesces records into pages in the background, and scrubs pages for corruption.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,28 +11,28 @@ use crate::host::segment_host::SegmentHost;
 use crate::protocol::{Lsn, PageId, PagesDuty, SegmentId, Stored};
 use crate::store::{Keep, StoreError};
 
-/// Time between two looks at what may be coalesced.
+/// Interval between polls for records to coalesce.
 const POLL_EVERY: Duration = Duration::from_secs(1);
-/// Bytes of a segment's records from which they become pages.
+/// Bytes of a segment's records that trigger coalescing.
 const COALESCE_BYTES: u64 = 16 << 20;
-/// Looks after which a segment's records become pages however few they are.
+/// Polls after which a segment's records are coalesced, however few they are.
 const POLLS_UNTIL_ALL: u64 = 60;
-/// Looks between the turns of two copies of a group.
+/// Polls between the coalescing of two copies of a group.
 const TURNS_APART: u64 = 10;
-/// Pages that are looked over for damage with each look.
+/// Pages scrubbed for corruption in each poll.
 const SCRUBBED_PAGES: usize = 64;
-/// The least time for giving space back with each look.
+/// Minimum time budget for reclaiming space in each poll.
 const RECLAIM_FOR: Duration = Duration::from_millis(250);
-/// Pages that a segment takes back with each look: some MiB a second.
+/// Formerly shared pages that a segment takes over in each poll: some MiB a second.
 const FOLDED_PAGES: usize = 1_024;
 
-/// By how many looks a segment's turn comes before another one's: the nodes of a region may have been started together.
+/// A segment's offset in the coalescing schedule, in polls. It staggers nodes that were started together.
 fn turn_of(segment: &SegmentId) -> u64 {
     (u64::from(segment.copy) * TURNS_APART + u64::from(segment.group.0)) % POLLS_UNTIL_ALL
 }
 
 impl SegmentHost {
-    /// Turns records into pages and looks pages over, for ever.
+    /// Coalesces records and scrubs pages, forever.
     pub fn run_upkeep(self: Arc<Self>) -> Boxed<'static, ()> {
         Box::pin(async move {
             let mut polls = 0_u64;
@@ -60,7 +60,7 @@ impl SegmentHost {
         })
     }
 
-    /// Turns every record into pages that may be, at once.
+    /// Coalesces all eligible records at once.
     pub async fn coalesce_now(&self) {
         let _hurry = self.store.hurry();
         for cell in self.cells() {
@@ -181,7 +181,7 @@ impl SegmentHost {
         next
     }
 
-    /// Looks some pages over, and mends what is damaged; where to go on.
+    /// Scrubs some pages, and repairs corrupt ones. Returns where to resume.
     async fn scrub(&self, from: Option<(usize, PageId)>) -> Option<(usize, PageId)> {
         let cells = self.cells();
         let (index, page) = from.unwrap_or((0, PageId(0)));

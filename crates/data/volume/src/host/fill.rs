@@ -1,4 +1,4 @@
-//! A segment takes a peer's pages: the records that it lacks have become pages there.
+//! Rebuilds a segment from a peer's pages, when the peer has already coalesced the missing records.
 
 use std::sync::Arc;
 use std::time::Duration;

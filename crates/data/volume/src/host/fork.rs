@@ -10,7 +10,7 @@ use crate::store::{Entry, Following, Position, StoreError};
 /// Bytes of records that are put into the log at once.
 const RECORDS_BYTES_MAX: usize = 4 << 20;
 
-/// What a segment begins as.
+/// The source and LSN from which a segment is cloned.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fork {
     /// The segment that it is a copy of. It lies on the same node.
@@ -85,7 +85,7 @@ impl SegmentHost {
             at: Some(fork.complete.vdl),
             keeps: Keeps::Records,
         });
-        // What is in pages is shared, what is not is copied.
+        // Coalesced pages are shared, and the remaining records are copied.
         let is_log_only = !self.has_pages(&fork.source) && self.has_forked_sibling(segment);
         let cell = if is_log_only {
             self.cell(&fork.source)?
@@ -144,7 +144,7 @@ impl SegmentHost {
         self.store.append(vec![state]).map_err(|e| disk(&e))
     }
 
-    /// Looks whether the source has all that is to be forked, and nothing newer in its pages.
+    /// Checks that the source has all that is to be forked, and nothing newer in its pages.
     fn find_source(&self, fork: &Fork) -> Result<Source, SegmentError> {
         let Complete { vdl, tail } = fork.complete;
         let cell = self.cell(&fork.source)?;
@@ -166,7 +166,7 @@ impl SegmentHost {
         })
     }
 
-    /// Makes an empty segment; what an attempt has left that was cut short goes.
+    /// Creates an empty segment, and removes the leftovers of an interrupted attempt.
     async fn begin_anew(&self, segment: &SegmentId, layout: &Layout) -> Result<(), SegmentError> {
         let left = self.cell(segment).ok();
         if let Some(cell) = left {

@@ -15,7 +15,7 @@ use crate::layout::Place;
 use crate::protocol::{PagesDuty, SegmentId};
 use crate::store::Following;
 
-/// Longest time between two looks at what segments lack.
+/// Maximum interval between polls for segments' missing records.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 /// A failover waits for these pulls, so a peer that is cut off must not hold up the next one.
 const FIRST_TIMEOUT: Duration = Duration::from_millis(500);
@@ -62,7 +62,7 @@ impl SegmentHost {
                 return;
             }
             if !self.fill(&cell, &sources).await {
-                // Each call of the writer rings for another try.
+                // Back off, because each call from the writer triggers another attempt.
                 return tokio::time::sleep(POLL_EVERY).await;
             }
         }
@@ -148,7 +148,7 @@ impl SegmentHost {
     }
 }
 
-/// Says at the end that nothing is pulled any more.
+/// A guard that clears the segment's pulling flag when dropped.
 struct Pulling<'a>(&'a Cell);
 
 impl Drop for Pulling<'_> {

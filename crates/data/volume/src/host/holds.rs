@@ -1,4 +1,4 @@
-//! At what views of a volume are read: pages are kept as they were there, and for some the records that follow.
+//! The LSNs at which views read a volume. A hold retains the page versions at its LSN, and optionally the records after it.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -43,7 +43,7 @@ impl Holds {
         }
     }
 
-    /// The LSN above which records have to stay what they are, if any has.
+    /// The LSN above which records must not be coalesced, if any.
     pub(super) fn records_from(&self, volume: &VolumeId) -> Option<Lsn> {
         let held = self.held(volume);
         let of_records = held.iter().filter(|(_, keeps)| *keeps == Keeps::Records);

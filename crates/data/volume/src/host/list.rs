@@ -1,4 +1,4 @@
-//! The answer to whoever asks which pages a segment has.
+//! The handler that lists a segment's pages.
 
 use std::sync::Arc;
 
@@ -51,7 +51,7 @@ impl SegmentHost {
     }
 }
 
-/// Ascending pages as runs of such as follow each other.
+/// Groups ascending pages into contiguous runs.
 fn runs_of(pages: &[PageId]) -> Vec<(PageId, u64)> {
     let mut runs: Vec<(PageId, u64)> = Vec::new();
     for page in pages {

@@ -1,6 +1,6 @@
 //! All segments of one node.
 //!
-//! Invariant: an answer that tells of something leaves only when the store has synced what it was handed before.
+//! Invariant: a response is sent only after the store has synced the state that it reports.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -40,7 +40,7 @@ pub struct SegmentHost {
     pub(super) holds: Holds,
     /// Segments that were made here and are not here any more.
     pub(super) lost: Mutex<BTreeSet<SegmentId>>,
-    /// Rings when a segment lacks records.
+    /// Notified when a segment lacks records.
     pub(super) lacking: Notify,
 }
 
@@ -76,7 +76,7 @@ impl SegmentHost {
         }))
     }
 
-    /// Answers the calls of writers, readers and peers.
+    /// Registers the RPC handlers for writers, readers and peers.
     pub fn route(self: &Arc<Self>, router: &mut Router) {
         let host = self.clone();
         router.on(APPEND, move |from: Requester, to: AppendTo| {
@@ -220,7 +220,7 @@ impl SegmentHost {
         Ok(())
     }
 
-    /// What a segment is like; none when it is not here.
+    /// A segment's status; none if it is not on this node.
     #[must_use]
     pub fn status(&self, segment: &SegmentId) -> Option<SegmentStatus> {
         let cell = self.cell(segment).ok()?;
@@ -248,7 +248,7 @@ impl SegmentHost {
         self.store.stopped().await.to_string()
     }
 
-    /// Its store, while that may hold unsealed data of an older release.
+    /// Its store, while that may hold unencrypted data of an older release.
     #[must_use]
     pub fn store_with_old_data(&self) -> Option<SegmentStore> {
         self.store.has_old_data().then(|| self.store.clone())

@@ -1,4 +1,4 @@
-//! When VDLs were told: what a restore to a time is cut by.
+//! The times at which VDLs were announced, by which PITR maps a time to an LSN.
 //!
 //! In memory alone: after a restart of the node its peers know. The newest VDL is always there with its own time, older
 //! ones at some distance.
@@ -10,17 +10,17 @@ use quorate_base::UnixMillis;
 use crate::calls::TimeMark;
 use crate::protocol::Lsn;
 
-/// Shortest time between two moments that are kept.
+/// Minimum interval between retained VDL timestamps.
 const APART_MS: u64 = 250;
-/// Moments that are kept: a quarter of an hour of a busy volume.
+/// Maximum retained VDL timestamps: a quarter of an hour of a busy volume.
 const MOMENTS_MAX: usize = 4_096;
 
-/// The moments of one segment, ascending.
+/// One segment's VDL timestamps, ascending.
 #[derive(Debug, Default)]
 pub(super) struct Times(VecDeque<TimeMark>);
 
 impl Times {
-    /// A writer has just told this VDL.
+    /// Records that a writer has just announced this VDL.
     pub(super) fn told(&mut self, vdl: Lsn, now: UnixMillis) {
         let last = self.0.back().copied();
         if last.is_some_and(|last| vdl <= last.lsn) || vdl == Lsn(0) {
@@ -42,7 +42,7 @@ impl Times {
         }
     }
 
-    /// The moments of VDLs above this one.
+    /// The timestamps of VDLs above this one.
     pub(super) fn above(&self, lsn: Lsn) -> Vec<TimeMark> {
         let from = self.0.partition_point(|moment| moment.lsn <= lsn);
         self.0.range(from..).copied().collect()

@@ -17,7 +17,7 @@ use crate::protocol::{PageId, without_zeros};
 
 const MAGIC: &[u8; 8] = b"QRTPAGES";
 const VERSION: u32 = 1;
-/// Stands where a page would, at the end.
+/// End-of-file marker, in place of a page number.
 const END: u64 = u64::MAX;
 /// Largest page that any volume has.
 const PAGE_BYTES_MAX: u32 = 64 << 10;
@@ -168,7 +168,7 @@ impl<R: Read> PartReader<R> {
         self.page_bytes
     }
 
-    /// The next page, whole; none at the end. Only then is the whole known to be sound.
+    /// The next page, at full length; none at the end. Only then is the file known to be intact.
     ///
     /// # Errors
     /// When the file cannot be read, or is not what was written.
@@ -232,7 +232,7 @@ mod tests {
         assert_eq!(pages, wanted.map(|(page, b)| (page, Bytes::from_static(b))));
     }
 
-    /// What is in archives must stay readable.
+    /// Existing archives must stay readable.
     #[test]
     fn version_1_is_written_and_read() {
         let mut part = PartWriter::new(Vec::new(), 8).unwrap();

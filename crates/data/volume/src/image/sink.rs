@@ -70,7 +70,7 @@ impl PageSink {
         self.write(page, content)
     }
 
-    /// Does what a record of a log did to its page.
+    /// Applies a log record to its page.
     ///
     /// # Errors
     /// When the volume cannot be read or written.
@@ -114,10 +114,10 @@ impl PageSink {
         Ok(())
     }
 
-    /// Waits until all of it survives whatever the volume survives.
+    /// Waits until all written pages are durable.
     ///
     /// # Errors
-    /// When that cannot be had.
+    /// When durability cannot be achieved.
     pub fn finish(mut self) -> Result<(), PagesError> {
         self.flush()?;
         self.volume.sync(self.reached)

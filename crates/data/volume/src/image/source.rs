@@ -15,7 +15,7 @@ const PAGES_AT_ONCE: u64 = 256;
 /// The pages of a view, one run after the other. All calls block.
 pub struct PageSource {
     view: Arc<VolumeView>,
-    /// What is still to be read, the next one last.
+    /// The unread runs of pages, the next one last.
     runs: Vec<(PageId, u64)>,
     pages: u64,
     pages_read: u64,

@@ -12,7 +12,7 @@ pub struct Compressed(pub(crate) Bytes);
 
 impl Compressed {
     pub(crate) fn of(plain: &[u8]) -> Compressed {
-        // The copy drops the room that the compressor reserved for its worst case.
+        // The copy drops the capacity that the compressor reserved for its worst case.
         Compressed(Bytes::copy_from_slice(&lz4_flex::compress_prepend_size(
             plain,
         )))

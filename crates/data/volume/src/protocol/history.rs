@@ -1,4 +1,4 @@
-//! What recoveries have cut off: which records of earlier writers are void.
+//! The log truncations of recoveries, which determine the records of earlier writers that are void.
 //!
 //! Invariants
 //! - A writer adds one cut, at the VDL that its recovery found, before it writes; a write quorum of each group adopts it first.

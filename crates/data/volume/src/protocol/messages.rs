@@ -1,10 +1,10 @@
-//! What writers and segments say to each other.
+//! The messages between writers and segments.
 
 use serde::{Deserialize, Serialize};
 
 use super::{CutHistory, Lsn, MembershipEpoch, Record, RecordHeader, VolumeEpoch};
 
-/// Who speaks to a segment: a writer at its epoch, with the membership that it goes by.
+/// The sender of a request to a segment: a writer's epoch and membership epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Speaker {
     /// The writer's epoch.
@@ -13,7 +13,7 @@ pub struct Speaker {
     pub membership: MembershipEpoch,
 }
 
-/// What a writer knows of a group's completeness.
+/// The durable point that a writer announces to a protection group.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Complete {
     /// The volume's VDL.
@@ -25,9 +25,9 @@ pub struct Complete {
 /// Records for a segment. Without records it tells what is complete and asks how far the segment is.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Append {
-    /// Who sends them.
+    /// The sending writer.
     pub speaker: Speaker,
-    /// What is complete.
+    /// The writer's VDL, and the group's last record at or below it.
     pub complete: Complete,
     /// In the order of their LSNs.
     pub records: Vec<Record>,
@@ -40,16 +40,16 @@ pub struct Sealed {
     pub scl: Lsn,
     /// The history that it has adopted.
     pub history: CutHistory,
-    /// What a writer last told it to be complete.
+    /// The VDL and group tail that a writer last announced.
     pub complete: Complete,
-    /// What it holds above `complete.vdl`, in the order of LSNs, also beyond gaps.
+    /// The headers of the segment's records above `complete.vdl`, in the order of LSNs, also beyond gaps.
     pub headers: Vec<RecordHeader>,
 }
 
 /// Takes over a history, and tells how far the group's log reaches after it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Adopt {
-    /// Whose history it is.
+    /// The writer that sends the history.
     pub speaker: Speaker,
     /// All cuts, the writer's own last.
     pub history: CutHistory,
@@ -66,7 +66,7 @@ pub struct Pull {
     pub scl: Lsn,
 }
 
-/// Why a segment will not.
+/// Why a segment rejects a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// It has promised to take nothing below this epoch.

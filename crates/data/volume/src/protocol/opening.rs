@@ -4,7 +4,7 @@
 //!  Sealing ── a write quorum of every group has promised ──► Adopting ── a write quorum of every group
 //!                                                            has adopted and reaches the tail ──► Writer
 //! ```
-//! Whoever drives it sends what `wanted` says, again and again until it is answered.
+//! The driver sends the requests that `wanted` returns, and retries each until it is answered.
 //!
 //! A write quorum meets every acknowledged write in two segments, which may share a disk that was rolled back. So the cut waits
 //! for all segments unless a read quorum is verified (`docs/design/older-copies.md`).
@@ -16,12 +16,12 @@ use super::messages::{Adopt, Sealed, Speaker};
 use super::writer::{LSN_ALLOCATION_LIMIT, RecoveredGroup, Writer};
 use super::{CutHistory, GroupIndex, GroupSizes, Lsn, Membership, RecordHeader, VolumeEpoch};
 
-/// What a segment is to be asked.
+/// A request that recovery needs to send to a segment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Wanted {
-    /// To promise.
+    /// Asks the segment to promise the new epoch.
     Seal(Speaker),
-    /// To adopt, and to say how far it reaches.
+    /// Asks the segment to adopt the history, and to report its SCL.
     Adopt(Adopt),
 }
 
@@ -53,7 +53,7 @@ impl Group {
     }
 }
 
-/// A volume on its way to a new writer.
+/// The state of a new writer's recovery of a volume.
 #[derive(Debug, Clone)]
 pub struct Opening {
     epoch: VolumeEpoch,
@@ -63,7 +63,7 @@ pub struct Opening {
     decided: Option<CutHistory>,
 }
 
-/// What the answers of a read quorum of each group say of the volume, without taking it over.
+/// The volume's state according to a read quorum of each group, found without taking it over.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
     /// The history of the highest epoch.
@@ -100,7 +100,7 @@ impl Opening {
         }
     }
 
-    /// What each segment is to be asked at this point; segments that have answered are left out.
+    /// The outstanding request for each segment that has not answered yet.
     #[must_use]
     pub fn wanted(&self) -> Vec<(GroupIndex, u32, Wanted)> {
         let of_group = |(index, group): (&GroupIndex, &Group)| {
@@ -246,11 +246,11 @@ impl Opening {
     }
 }
 
-/// What these answers, a read quorum or more of each group, say of the volume.
+/// Derives the volume's state from the responses of at least a read quorum of each group.
 ///
-/// All of them have to be of copies that were asked when the highest VDL among them was complete already: else a group may
-/// lack what another one knows of. Copies that are sealed cannot complete anything for an older writer, so a recovery has
-/// that. Who looks without sealing asks again until a whole round tells of no higher VDL than the round before; and the
+/// All of them have to be of copies that were asked when the highest VDL among them was complete already: else a group may lack
+/// what another one knows of. Copies that are sealed cannot complete anything for an older writer, so a recovery has that. A
+/// reader, which does not seal segments, asks again until a whole round tells of no higher VDL than the round before; and the
 /// group's membership must still be the same in the catalog afterwards.
 #[must_use]
 pub fn find(answers: &BTreeMap<GroupIndex, Vec<&Sealed>>) -> Found {

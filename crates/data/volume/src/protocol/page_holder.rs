@@ -7,7 +7,7 @@
 
 use super::Lsn;
 
-/// A sound segment of the group on this node.
+/// A healthy segment of the group on this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sibling {
     /// Its number in the group.

@@ -1,4 +1,4 @@
-//! Quorums of a protection group: who has to have written, who has to have been read.
+//! The write and read quorums of a protection group.
 //!
 //! Invariants
 //! - Every read quorum meets every write quorum, and two write quorums meet (`SIGMOD 2017`, section 2.1).
@@ -24,7 +24,7 @@ const _: () = assert!(
 );
 const _: () = assert!(WRITE_QUORUM * 2 > COPIES, "two writes meet");
 
-/// The copies of a protection group that count.
+/// The copies of a protection group that count towards its quorums.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
     /// Raised by each change.

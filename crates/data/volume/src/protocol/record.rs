@@ -8,21 +8,21 @@ use super::{Compressed, Lsn, PageId, VolumeEpoch};
 /// Smaller changes gain nothing from compression.
 const COMPRESSED_FROM_BYTES: usize = 128;
 
-/// A record: its place in the log and what it does to its page.
+/// A log record: its position and its change to one page.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// Its place.
+    /// The record's position in the log.
     pub header: RecordHeader,
     /// The page that it changes. It names the protection group, too.
     pub page: PageId,
-    /// What it does.
+    /// The change to the page.
     pub change: Change,
 }
 
-/// A record's place in the log. Segments and writers reckon with these alone.
+/// A record's position in the log. The protocol of segments and writers needs only this header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordHeader {
-    /// Its number.
+    /// The record's LSN.
     pub lsn: Lsn,
     /// The record before it in its protection group; 0 for the first one.
     pub previous: Lsn,
@@ -32,7 +32,7 @@ pub struct RecordHeader {
     pub consistency_point: bool,
 }
 
-/// What a record does to its page.
+/// A record's change to its page.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
     /// Nothing: it only marks a consistency point.
@@ -41,7 +41,7 @@ pub enum Change {
     Spans(Vec<Span>),
     /// Replaces the whole page: these bytes, and zeros up to the page's end.
     Image(Bytes),
-    /// Makes the page all zeros and gives its room back.
+    /// Makes the page all zeros and frees its space.
     Discard,
     /// As `Image`. Format 2.
     CompressedImage(Compressed),

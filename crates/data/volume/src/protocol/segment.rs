@@ -16,20 +16,20 @@ use serde::{Deserialize, Serialize};
 use super::messages::{Adopt, Append, Complete, Pull, Refusal, Sealed, Speaker};
 use super::{CutHistory, Lsn, MembershipEpoch, RecordHeader, VolumeEpoch};
 
-/// What a segment must not forget beside its records.
+/// A segment's persistent state, besides its records.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SegmentState {
     /// No record of a lower epoch is taken.
     pub promised: VolumeEpoch,
-    /// What recoveries have cut off.
+    /// The log truncations of past recoveries.
     pub history: CutHistory,
-    /// No speaker with an older membership is heard.
+    /// Requests with an older membership epoch are rejected.
     pub membership: MembershipEpoch,
-    /// What a writer last told to be complete, when the state was last written.
+    /// The last VDL and group tail that a writer announced, as of the last write of this state.
     pub complete: Complete,
 }
 
-/// What has to be stored before the answer goes out.
+/// The changes that must be persisted before the response is sent.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Stored {
     /// Whether `Segment::state` has changed.
@@ -37,7 +37,7 @@ pub struct Stored {
     /// Cuts that made records void: those above the LSN whose epoch is lower are to be dropped, of those that are stored
     /// already. A later history may bring some of them back.
     pub discard: Vec<(Lsn, VolumeEpoch)>,
-    /// Which of the records that came are to be kept, by their place in the message.
+    /// The indices of the message's records that must be stored.
     pub records: Vec<usize>,
 }
 
@@ -77,19 +77,19 @@ impl Segment {
         segment
     }
 
-    /// What has to survive.
+    /// The state that must be persisted.
     #[must_use]
     pub fn state(&self) -> &SegmentState {
         &self.state
     }
 
-    /// How far the chain reaches.
+    /// The SCL: the end of the segment's gapless chain of records.
     #[must_use]
     pub fn scl(&self) -> Lsn {
         self.scl
     }
 
-    /// What is complete, as far as the writer has told.
+    /// The latest VDL and group tail that the writer has announced.
     #[must_use]
     pub fn complete(&self) -> Complete {
         self.state.complete
@@ -127,7 +127,7 @@ impl Segment {
         Ok(stored)
     }
 
-    /// Promises to take nothing of lower epochs, and tells what is here.
+    /// Promises to reject lower epochs, and reports the segment's records and state.
     ///
     /// # Errors
     /// When a higher epoch, or this one by another history, was promised already.
@@ -137,7 +137,7 @@ impl Segment {
         Ok((self.has(), stored))
     }
 
-    /// Tells what is here, as `seal` does, and promises nothing.
+    /// Reports the segment's records and state as `seal` does, without the promise.
     ///
     /// # Errors
     /// When whoever asks goes by an older membership.
@@ -194,13 +194,13 @@ impl Segment {
         last.or((self.base <= lsn).then_some(self.base))
     }
 
-    /// Up to which record pages have everything.
+    /// The LSN up to which records are coalesced into pages.
     #[must_use]
     pub fn base(&self) -> Lsn {
         self.base
     }
 
-    /// What to ask a peer.
+    /// The gossip request for the records that this segment lacks.
     #[must_use]
     pub fn pull(&self) -> Pull {
         Pull {
@@ -297,7 +297,7 @@ impl Segment {
             stored.discard.extend(new.map(|cut| (cut.at, cut.epoch)));
             self.relink();
         }
-        // What the older history knew to exist may be void.
+        // Records known under the older history may now be void.
         let last = self.held.keys().next_back().copied();
         self.tail = self.state.complete.tail.max(last.unwrap_or_default());
     }

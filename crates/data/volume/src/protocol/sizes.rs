@@ -1,6 +1,6 @@
 //! Which protection group holds which pages. Pure.
 //!
-//! Each group costs heartbeats, reports and room in the catalog. So the later groups of a large volume are larger: 128 TiB take
+//! Each group costs heartbeats, reports and space in the catalog. So the later groups of a large volume are larger: 128 TiB take
 //! 397 groups, and not 13,108.
 
 use std::ops::Range;

@@ -61,10 +61,10 @@ pub enum NoLsn {
     NoGroup(GroupIndex),
 }
 
-/// What a recovery found of a group: its membership, its last record at or below VDL, and how far its copies reach.
+/// A group's state after recovery: its membership, its last record at or below VDL, and how far its copies reach.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecoveredGroup {
-    /// Who counts.
+    /// The copies that count towards quorums.
     pub membership: Membership,
     /// The last record at or below VDL.
     pub tail: Lsn,
@@ -171,7 +171,7 @@ impl Writer {
         self.between + self.incomplete.len()
     }
 
-    /// Gives a record of this page its place in the log.
+    /// Allocates the LSN for a record of this page.
     ///
     /// # Errors
     /// When too much waits to become durable, or the page's group has no segments.
@@ -216,8 +216,8 @@ impl Writer {
         self.recount(index)
     }
 
-    /// A copy has lost what it had, or begins anew: it reaches this far only. What it may have beyond what was known before
-    /// is for `reached`, which counts.
+    /// A copy has lost what it had, or begins anew: it reaches this far only. Report any progress beyond its known position
+    /// through `reached`, which counts quorums.
     pub fn fell_back(&mut self, index: GroupIndex, copy: u32, scl: Lsn) {
         if let Some(group) = self.groups.get_mut(&index) {
             let reached = group.reached.entry(copy).or_default();
@@ -252,7 +252,7 @@ impl Writer {
         });
     }
 
-    /// What a group's segments are told.
+    /// The VDL and group tail to announce to a group's segments.
     #[must_use]
     pub fn complete(&self, index: GroupIndex) -> Complete {
         Complete {
@@ -261,7 +261,7 @@ impl Writer {
         }
     }
 
-    /// How the writer introduces itself to a group's segments.
+    /// The epochs that the writer sends with requests to a group's segments.
     #[must_use]
     pub fn speaker(&self, index: GroupIndex) -> Option<Speaker> {
         let group = self.groups.get(&index)?;
@@ -322,7 +322,7 @@ impl Writer {
             let every = second
                 .difference(&group.membership.sets[0])
                 .all(|new| group.reached.get(new).is_some_and(|lsn| *lsn >= group.tail));
-            // What counted before the change may be at the first set's write quorum alone, also above the tail.
+            // Records that reached quorum before the change may be only at the first set's write quorum, even above the tail.
             every && settled.reached_by_write_quorum(&group.reached) >= group.complete
         })
     }

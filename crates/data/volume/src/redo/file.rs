@@ -7,7 +7,7 @@
 //! [0] [records 8] [end 8] [xxh3 8]   the end: how many records, the last moment's LSN, the sum over all before it
 //! ```
 //!
-//! Numbers are little-endian. The last entry is a moment: a file says of each of its records when it was complete.
+//! Numbers are little-endian. The last entry is a timestamp, so every record in a file has a completion time.
 
 use std::io::{self, Read, Write};
 
@@ -45,10 +45,10 @@ pub enum RedoError {
     Version(u32),
 }
 
-/// What a file says of itself.
+/// The header of an archived redo log file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RedoHeader {
-    /// Whose log it is.
+    /// The volume that the log belongs to.
     pub volume: VolumeId,
     /// Bytes of a page.
     pub page_bytes: u32,
@@ -62,12 +62,12 @@ pub struct RedoHeader {
     pub compresses: bool,
 }
 
-/// One thing in a file.
+/// An entry of an archived redo log file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RedoEntry {
     /// The next record of the log.
     Record(Record),
-    /// When what stands before was complete.
+    /// The time at which all preceding records were complete.
     TimeMark(TimeMark),
 }
 
@@ -165,7 +165,7 @@ impl<W: Write> RedoWriter<W> {
         self.records
     }
 
-    /// The last moment, if everything before it has one: then the file may end.
+    /// The last timestamp, if no record follows it. Only then may the file end.
     #[must_use]
     pub fn end(&self) -> Option<TimeMark> {
         self.moment.filter(|moment| moment.lsn == self.last)
@@ -276,13 +276,13 @@ impl<R: Read> RedoReader<R> {
         }
     }
 
-    /// What the file says of itself.
+    /// The file's header.
     #[must_use]
     pub fn header(&self) -> &RedoHeader {
         &self.header
     }
 
-    /// The next entry; none at the end. What was read is sound only once the end was reached.
+    /// The next entry; none at the end. Entries are verified only once the end is reached.
     ///
     /// # Errors
     /// When the file is damaged or cannot be read.
@@ -450,7 +450,7 @@ mod tests {
         assert_eq!(read(&written(&idle)).unwrap(), idle);
     }
 
-    /// What is in archives must stay readable.
+    /// Existing archives must stay readable.
     #[test]
     fn version_1_is_written_and_read() {
         let mut wanted = b"QRTREDOL\x01\0\0\0\0\x20\0\0\x40\0\0\0\0\0\0\0".to_vec();

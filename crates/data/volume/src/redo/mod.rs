@@ -1,4 +1,4 @@
-//! A volume's log, read beside its writer and kept in files, so that a volume can be filled up to any moment of it.
+//! A volume's log, read beside its writer and kept in files, so that a volume can be restored to any point in time.
 //!
 //! ```text
 //!  segments ── RedoSource (what is complete) ── RedoReading (one order) ──► RedoWriter ──► files, wherever they go

@@ -25,7 +25,7 @@ pub enum ReadError {
     /// No segment keeps the records that follow: they are in pages alone.
     #[error("the segments no longer keep the log that follows LSN {0}")]
     Gone(Lsn),
-    /// They may be had later.
+    /// The records are temporarily unavailable.
     #[error("the log cannot be read: {0}")]
     Unavailable(String),
 }
@@ -45,13 +45,13 @@ struct Holder {
     tail: Lsn,
 }
 
-/// What segments know to be complete.
+/// The log's durable point, as the segments report it.
 #[derive(Debug, Clone)]
 pub struct Complete {
     /// A VDL.
     pub vdl: Lsn,
-    /// What no record lies above that was acknowledged before the segments were asked; none when three segments of some
-    /// group did not answer.
+    /// An upper bound on the LSNs acknowledged before the segments were asked; none when three segments of some group did not
+    /// answer.
     pub bound: Option<Lsn>,
     holders: BTreeMap<GroupIndex, Vec<Holder>>,
 }
@@ -78,7 +78,7 @@ impl RedoSource {
             .await;
     }
 
-    /// Lets go of what was held.
+    /// Releases the hold on the segments' records.
     pub async fn let_go(&self) {
         self.finder.hold(None, &BTreeSet::new()).await;
     }
@@ -128,7 +128,7 @@ impl RedoSource {
         })
     }
 
-    /// Begins to read what follows an LSN, up to what is complete. The moments are the segments'. Where they have forgotten
+    /// Begins to read what follows an LSN, up to what is complete. The timestamps are the segments'. Where they have forgotten
     /// the last one, it is `now`.
     pub async fn read<'a>(
         &'a self,
@@ -153,7 +153,7 @@ impl RedoSource {
         }
     }
 
-    /// When VDLs above an LSN were told, by the segment that knows most of it: clocks of several do not mix.
+    /// The timestamps of the VDLs above an LSN, from the one segment that knows most: different nodes' clocks must not be mixed.
     async fn moments(&self, complete: &Complete, above: Lsn) -> Vec<TimeMark> {
         let mut most = Vec::new();
         let Some(holders) = complete.holders.values().next() else {
@@ -190,21 +190,21 @@ pub struct RedoReading<'a> {
     asked: BTreeMap<GroupIndex, Lsn>,
     /// Which of a group's holders is asked first.
     turn: usize,
-    /// Moments to come, the next one last.
+    /// The pending timestamps, the next one last.
     moments: Vec<TimeMark>,
 }
 
 impl RedoReading<'_> {
-    /// How far it has come.
+    /// The LSN read so far.
     #[must_use]
     pub fn at(&self) -> Lsn {
         self.walk.at()
     }
 
-    /// The next entries of the log, some megabytes at most; none at the end. The last one of all is a moment.
+    /// The next entries of the log, some megabytes at most; none at the end. The last one of all is a timestamp.
     ///
     /// # Errors
-    /// When the records that follow cannot be had. What was given out before is sound.
+    /// When the next records are unavailable. Entries returned earlier stay valid.
     pub async fn next_entries(&mut self) -> Result<Vec<RedoEntry>, ReadError> {
         let mut entries = Vec::new();
         let mut bytes = 0;

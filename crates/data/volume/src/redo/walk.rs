@@ -17,7 +17,7 @@ pub(super) struct Walk {
     ahead: BTreeMap<GroupIndex, VecDeque<Record>>,
 }
 
-/// What a walk comes to next.
+/// The result of one step in merging the groups' logs.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Step {
     Record(Record),
@@ -39,7 +39,7 @@ impl Walk {
         }
     }
 
-    /// How far it has come.
+    /// The LSN merged so far.
     pub(super) fn at(&self) -> Lsn {
         self.at
     }

@@ -213,7 +213,7 @@ fn check_record(record: &Record, page_bytes: u32) -> Result<(), StoreError> {
 }
 
 impl Entry {
-    /// Whose entry it is.
+    /// The segment that the entry belongs to.
     #[must_use]
     pub fn segment(&self) -> &SegmentId {
         match self {

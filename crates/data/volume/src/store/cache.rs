@@ -49,7 +49,7 @@ impl RecordCache {
         });
     }
 
-    /// Lets go of the oldest records above the bound that stand before `written` in the log.
+    /// Evicts the oldest records above the bound that stand before `written` in the log.
     pub(super) fn shrink(&self, written: u64) {
         loop {
             let mut line = self.line.lock().unwrap_or_else(PoisonError::into_inner);

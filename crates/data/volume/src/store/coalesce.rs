@@ -126,7 +126,7 @@ impl SegmentStore {
         let found = store.newest_in(&layers, page, Lsn(u64::MAX));
         let found = self.log().progress.sound(found)?;
         let base = found.as_ref().map_or(Lsn(0), |found| found.version.lsn);
-        // What another segment sees, too, is neither removed nor superseded.
+        // A version shared with another segment is neither removed nor superseded.
         let own = found.as_ref().filter(|found| found.is_own);
         let mut before = own.map(|found| (found.version.lsn, found.version.len));
         let records = &records[records.partition_point(|record| record.header.lsn <= base)..];
@@ -237,7 +237,7 @@ impl SegmentStore {
         }
     }
 
-    /// Commits the batch together with what is stored of the segment. Called with the right to write its pages.
+    /// Commits the batch together with the segment's metadata. The caller holds the segment's page write lock.
     pub(super) fn commit(
         &self,
         mut pages: PageBatch<'_>,

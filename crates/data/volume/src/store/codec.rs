@@ -20,7 +20,7 @@ use crate::protocol::{
 
 use super::entry::Damage;
 
-/// Version 2 adds compressed records, and version 3 sealed ones. Older files are read unchanged.
+/// Version 2 adds compressed records, and version 3 encrypted ones. Older files are read unchanged.
 pub(super) const FILE_VERSION: u32 = 3;
 pub(super) const FILE_HEADER_BYTES: usize = 64;
 pub(super) const BATCH_HEADER_BYTES: usize = 20;
@@ -28,7 +28,7 @@ pub(super) const FRAME_HEADER_BYTES: usize = 20;
 pub(super) const BATCH_MAGIC: [u8; 4] = *b"QvB1";
 const FILE_MAGIC: [u8; 8] = *b"QvolLog\n";
 
-/// What a log file says of itself.
+/// The header of a log file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct FileHeader {
     pub(super) version: u32,
@@ -74,7 +74,7 @@ pub(super) fn finish_batch(batch: &mut [u8], position: u64) {
     batch[BATCH_HEADER_BYTES - 4..BATCH_HEADER_BYTES].copy_from_slice(&crc.to_le_bytes());
 }
 
-/// Bytes of the body of the batch that stands at `position`, when its header is sound.
+/// Bytes of the body of the batch that stands at `position`, when its header is intact.
 pub(super) fn open_batch(bytes: &[u8], position: u64) -> Option<usize> {
     let mut head = bytes.get(..BATCH_HEADER_BYTES)?;
     let crc = crc32fast::hash(&head[..BATCH_HEADER_BYTES - 4]);
@@ -86,7 +86,7 @@ pub(super) fn open_batch(bytes: &[u8], position: u64) -> Option<usize> {
     (head.get_u64_le() == position && head.get_u32_le() == crc).then_some(body)
 }
 
-/// What a frame holds.
+/// The kind of a log frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum Kind {
@@ -97,7 +97,7 @@ pub(super) enum Kind {
     Drop = 5,
     /// Damage that was found at a start.
     Damage = 6,
-    /// What the log has of the segment begins at a position; anything before is to be passed over.
+    /// Marks the position at which a segment's log restarts. Its earlier frames are skipped.
     Restart = 7,
 }
 
@@ -178,7 +178,7 @@ const IMAGE: u8 = 2;
 const DISCARD: u8 = 3;
 const COMPRESSED_IMAGE: u8 = 4;
 const COMPRESSED_SPANS: u8 = 5;
-/// A sealed change of another kind follows. Only a node's own log has these.
+/// An encrypted change of another kind follows. Only a node's own log has these.
 const ENCRYPTED: u8 = 6;
 const PLACE_BYTES: usize = 33;
 
@@ -187,7 +187,7 @@ pub(crate) fn put_record(out: &mut Vec<u8>, record: &Record) {
     put_change(out, &record.change);
 }
 
-/// The record's place stays readable, so that a start decrypts nothing.
+/// Encodes a record with its change encrypted. The header stays in plaintext, so that startup decrypts nothing.
 pub(super) fn put_encrypted_record(out: &mut Vec<u8>, record: &Record, cipher: &Cipher) {
     put_place(out, record);
     let place: [u8; PLACE_BYTES] = *out.last_chunk().expect("it was just written");
@@ -195,7 +195,7 @@ pub(super) fn put_encrypted_record(out: &mut Vec<u8>, record: &Record, cipher: &
     cipher.encrypt_onto(out, &place, |out| put_change(out, &record.change));
 }
 
-/// Also reads the records of older files.
+/// Decodes and decrypts a record. Also reads the unencrypted records of older files.
 pub(super) fn get_encrypted_record(bytes: Bytes, cipher: &Cipher) -> Option<Record> {
     match bytes.split_at_checked(PLACE_BYTES)? {
         (place, [ENCRYPTED, encrypted @ ..]) => get_record(
@@ -238,7 +238,7 @@ fn put_change(out: &mut Vec<u8>, change: &Change) {
     }
 }
 
-/// Where a record stands and which page it changes.
+/// Decodes a record's header and page id.
 pub(super) fn get_place(bytes: &mut impl Buf) -> Option<(RecordHeader, PageId)> {
     if bytes.remaining() < PLACE_BYTES {
         return None;

@@ -1,4 +1,4 @@
-//! Copying segments by their pages, and looking whether pages are sound.
+//! Copies segments page by page, and scrubs pages for corruption.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -138,10 +138,10 @@ impl SegmentStore {
         self.log().progress.sound(of_page.collect())
     }
 
-    /// Pages from `from` on in their newest stored versions, whole: about `bytes_max` bytes of them, at least one if there
-    /// is one. Pages without a row are zeros and left out. What is not coalesced is not in them: the receiver takes the
-    /// records above this segment's `coalesced_to` besides. While a peer copies, coalesce nothing above where it began, or
-    /// what is coalesced behind its back is missing there. Blocks on disks.
+    /// Pages from `from` on in their newest stored versions, whole: about `bytes_max` bytes of them, at least one if there is
+    /// one. Pages without a row are zeros and left out. They exclude uncoalesced records: the receiver takes the records above
+    /// this segment's `coalesced_to` besides. While a peer copies, coalesce nothing above where it began, or what is coalesced
+    /// behind its back is missing there. Blocks on disks.
     ///
     /// # Errors
     /// `BadPage` when one is damaged; else when the segment is unknown or the store has stopped.
@@ -157,7 +157,7 @@ impl SegmentStore {
             let part = self.collect_pages(&segment, &layers, from, bytes_max)?;
             Ok(is_unmoved(&segment, &layers).then_some(part))
         })?;
-        // What is being removed is not taken for all there is.
+        // A segment whose pages are being removed must not pass for complete.
         check_age(&segment, Lsn(UNREADABLE.0 - 1))?;
         Ok(part)
     }
@@ -334,7 +334,7 @@ impl SegmentStore {
             .sound(self.inner.pages.reclaim(&mut || pace.rest()))
     }
 
-    /// Gives back the room of segments that were dropped.
+    /// Frees the space of dropped segments.
     pub(super) fn remove_dropped(&self) -> Result<(), StoreError> {
         let dropped: Vec<Arc<Segment>> = std::mem::take(&mut *self.dropped());
         if dropped.is_empty() {

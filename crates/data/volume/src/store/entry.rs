@@ -1,15 +1,15 @@
-//! What is appended to the log, and what is found in it at the start.
+//! The entries of the store's log, and the state recovered from it at startup.
 
 use bytes::Bytes;
 
 use crate::protocol::{Lsn, Record, RecordHeader, SegmentId, VolumeEpoch};
 
-/// One thing to be kept.
+/// An entry of the store's log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Entry {
-    /// The segment lies here from now on, empty.
+    /// Creates an empty segment.
     Create {
-        /// Which one.
+        /// The segment's id.
         segment: SegmentId,
         /// Bytes of its pages.
         page_bytes: u32,
@@ -17,30 +17,30 @@ pub enum Entry {
     /// A record of the segment. It takes the place of one with the same LSN; at or below the LSN that is coalesced it is
     /// passed over.
     Record {
-        /// Whose.
+        /// The segment's id.
         segment: SegmentId,
         /// The record.
         record: Record,
     },
-    /// The state of the segment's protocol, in place of the one before. It also takes back the [`Damage`] that is told.
+    /// The state of the segment's protocol, in place of the one before. It also clears the reported [`Damage`].
     State {
-        /// Whose.
+        /// The segment's id.
         segment: SegmentId,
         /// Opaque to the store.
         bytes: Bytes,
     },
     /// Records that were appended before this, lie above `above` and are of an epoch below `below_epoch` are void.
     Discard {
-        /// Whose.
+        /// The segment's id.
         segment: SegmentId,
         /// The highest LSN that stays; not below what is coalesced.
         above: Lsn,
         /// The lowest epoch that stays.
         below_epoch: VolumeEpoch,
     },
-    /// The segment goes, with all that it has.
+    /// Deletes the segment with all its data.
     Drop {
-        /// Which one.
+        /// The segment's id.
         segment: SegmentId,
     },
 }
@@ -52,7 +52,7 @@ pub struct Position(pub(super) u64);
 /// A segment as it was found on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FoundSegment {
-    /// Which one.
+    /// The segment's id.
     pub segment: SegmentId,
     /// Bytes of its pages.
     pub page_bytes: u32,
@@ -64,11 +64,11 @@ pub struct FoundSegment {
     pub oldest: Lsn,
     /// The records above `coalesced_to`, by LSN. There may be holes between them.
     pub headers: Vec<RecordHeader>,
-    /// What was lost, when checksums did not fit. Told at each start until a state is appended.
+    /// The data lost to checksum failures. Reported at each start until a state is appended.
     pub damage: Option<Damage>,
 }
 
-/// What a segment lost because its part of the log was damaged.
+/// The data that a segment lost to corruption in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Damage {
     /// The highest record that was appended before the damage. All that followed it in the log is dropped.
@@ -90,7 +90,7 @@ pub struct Usage {
     pub page_bytes: u64,
 }
 
-/// From where to where a segment reaches.
+/// The LSN range that a segment covers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Extent {
     /// The lowest LSN that can be read.
@@ -103,7 +103,7 @@ pub struct Extent {
     pub last: Lsn,
 }
 
-/// An answer to who asks for what follows an LSN.
+/// The result of a request for the records after an LSN.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Following {
     /// These records follow, by LSN; none when nothing does.

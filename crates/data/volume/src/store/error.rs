@@ -1,11 +1,11 @@
-//! Why the store does not do what it was asked to.
+//! The errors of the segment store.
 
 use std::io;
 use std::sync::Arc;
 
 use crate::protocol::{Lsn, PageId, SegmentId};
 
-/// Why the store does not do what it was asked to.
+/// An error of the segment store.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// A write or a sync failed earlier: the store answers nothing any more, and its process should end.
@@ -40,7 +40,7 @@ pub enum StoreError {
     /// Versions below `oldest` are no longer kept.
     #[error("LSN {at} is no longer kept; the oldest readable LSN is {oldest}")]
     TooOld {
-        /// What was asked for.
+        /// The requested LSN.
         at: Lsn,
         /// The lowest LSN that can be read.
         oldest: Lsn,
@@ -48,7 +48,7 @@ pub enum StoreError {
     /// The page's checksum does not fit its bytes: take it from a peer and [`super::SegmentStore::put_page`] it.
     #[error("page {page} of {segment} is damaged in its version of LSN {version}")]
     BadPage {
-        /// Whose.
+        /// The segment's id.
         segment: SegmentId,
         /// The page.
         page: PageId,
@@ -58,9 +58,9 @@ pub enum StoreError {
     /// A record's checksum does not fit its bytes: take it from a peer and append it once more.
     #[error("the record of LSN {lsn} of {segment} is damaged in the log")]
     BadRecord {
-        /// Whose.
+        /// The segment's id.
         segment: SegmentId,
-        /// Which one.
+        /// The record's LSN.
         lsn: Lsn,
     },
 }

@@ -1,9 +1,9 @@
-//! Broken disks on purpose, for tests and drills.
+//! Disk fault injection, for tests and drills.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
-/// What is broken at one store.
+/// The faults injected into one store.
 #[derive(Debug, Default)]
 pub struct Faults {
     syncs_fail: AtomicBool,

@@ -2,7 +2,7 @@
 //!
 //! Invariants
 //! - A layer is removed when no segment has it. One that a single segment has left is folded into that one's own.
-//! - Layers are changed with the right to change layers, and with that to write the pages of the segments concerned.
+//! - Changing layers requires the layering lock, and the page write locks of the affected segments.
 
 use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
@@ -162,7 +162,7 @@ impl SegmentStore {
             let index = segment.index();
             (index.coalesced_to, index.kept())
         };
-        // What is zeros has to hide what lies deeper.
+        // A zero page must mask the versions in deeper layers.
         let hides = layers.below.len() > 1;
         let mut pages = self.page_batch(segment);
         let mut seen = 0;
@@ -186,7 +186,7 @@ impl SegmentStore {
             let own = own.take_while(|own| own.as_ref().is_ok_and(|v| v.page == version.page));
             let own: Vec<Version> = progress.sound(own.collect())?;
             let lowest = own.last().map(|own| own.lsn);
-            // Who reads below the own versions still needs it.
+            // Reads at an LSN below the segment's own versions still need it.
             let is_needed = lowest.is_none_or(|lowest| kept.needs(version.lsn, lowest));
             if !is_needed || (version.is_zeros() && !hides && own.is_empty()) {
                 continue;
@@ -207,8 +207,8 @@ impl SegmentStore {
         Ok(folded)
     }
 
-    /// Removes all that is stored of the segment's pages, and what lay below them if nobody else has it. Called with the rights
-    /// to change layers and to write its pages. `batch` takes effect once the segment has no page left.
+    /// Removes all that is stored of the segment's pages, and what lay below them if nobody else has it. The caller holds the
+    /// layering lock and the page write lock. `batch` takes effect once the segment has no page left.
     pub(super) fn empty_layers(
         &self,
         segment: &Segment,
@@ -231,7 +231,7 @@ impl SegmentStore {
         self.sweep_layers()
     }
 
-    /// Removes the layers that no segment has. Called with the right to change layers.
+    /// Removes the layers that no segment has. The caller holds the layering lock.
     pub(super) fn sweep_layers(&self) -> Result<(), StoreError> {
         let store = &self.inner.pages;
         let progress = &self.log().progress;
@@ -244,7 +244,7 @@ impl SegmentStore {
         Ok(())
     }
 
-    /// By how many segments each layer is looked at.
+    /// The number of segments that use each layer.
     fn layers_in_use(&self) -> BTreeMap<u32, usize> {
         let mut in_use = BTreeMap::new();
         for segment in self.all_segments() {
@@ -255,7 +255,7 @@ impl SegmentStore {
         in_use
     }
 
-    /// The right to change layers. Taken before that to write pages.
+    /// Takes the lock for changing layers. It comes before any page write lock.
     pub(super) fn layering(&self) -> MutexGuard<'_, ()> {
         let layering = self.inner.layering.lock();
         layering.unwrap_or_else(PoisonError::into_inner)

@@ -2,21 +2,21 @@
 
 use crate::protocol::Lsn;
 
-/// What somebody may still read.
+/// The LSNs that readers may still request.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Keep {
     /// Every LSN from here on.
     pub from: Lsn,
-    /// LSNs below it.
+    /// Individual LSNs below that range.
     pub points: Vec<Lsn>,
 }
 
-/// What a segment can be read at.
+/// The LSNs at which a segment can be read.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Kept {
     /// Every LSN from here on.
     pub(super) oldest: Lsn,
-    /// LSNs below it, ascending.
+    /// Individual LSNs below that range, ascending.
     pub(super) points: Vec<Lsn>,
 }
 

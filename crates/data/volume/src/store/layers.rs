@@ -1,4 +1,4 @@
-//! Segments that share pages: a copy of a segment takes no room but for what changes afterwards.
+//! Segments that share pages: a copy of a segment takes no space but for what changes afterwards.
 //!
 //! ```text
 //!   before        after a fork                       after the copy is gone, folded
@@ -33,9 +33,9 @@ pub(super) const LISTED_ROWS_MAX: usize = 4_096;
 /// Where a segment's pages lie.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Layers {
-    /// What it writes, and looks at first.
+    /// The segment's writable layer, which reads search first.
     pub(super) own: u32,
-    /// What it shares, or has shared, in the order in which it looks there.
+    /// The read-only layers that it shares or once shared, in search order.
     pub(super) below: Vec<u32>,
     /// The pages of each small layer in `below`, in order. Each clone adds a layer to its source, and most have few pages:
     /// with these lists, a read passes them without a search of the index.
@@ -56,7 +56,7 @@ impl Layers {
         Layers::new(number, Vec::new())
     }
 
-    /// Those of a segment that begins with what these show, and writes a layer of its own.
+    /// The layers of a clone that starts from these layers and writes to its own.
     pub(super) fn shared_by(&self, own: u32) -> Layers {
         Layers::new(own, self.all().collect())
     }
@@ -76,7 +76,7 @@ impl Layers {
     }
 }
 
-/// What is found of a page, and whether that is in the segment's own layer.
+/// A stored page version, and whether it is in the segment's own layer.
 pub(super) struct Found {
     pub(super) version: Version,
     pub(super) is_own: bool,
@@ -150,7 +150,7 @@ impl PageStore {
         Merged::new(layers.all().map(of_layer), |page: &PageId| *page)
     }
 
-    /// The number of a layer that is not there.
+    /// An unused layer number.
     pub(super) fn free_layer(&self) -> Result<u32, StoreError> {
         let highest = self.layers()?.into_iter().max().unwrap_or(0);
         Ok(highest.saturating_add(1).max(FIRST_LAYER))
@@ -209,7 +209,7 @@ where
     }
 }
 
-/// Whether a segment's pages still lie where they did when it was begun to look for them.
+/// Whether a segment's layers are unchanged since the lookup began.
 pub(super) fn is_unmoved(segment: &Segment, layers: &Arc<Layers>) -> bool {
     Arc::ptr_eq(layers, &segment.layers())
 }

@@ -1,8 +1,8 @@
 //! The log's queue and its writer.
 //!
-//! Appends put their frames into a buffer, in the order of the calls. The thread takes the whole buffer as one batch,
-//! writes it, syncs once, and tells who waits; what arrives meanwhile is the next batch. A commit on a lane does the same on its
-//! own thread if the writer is idle, and so saves two wake-ups.
+//! Appends put their frames into a buffer, in the order of the calls. The thread takes the whole buffer as one batch, writes it,
+//! syncs once, and notifies the waiters; what arrives meanwhile is the next batch. A commit on a lane does the same on its own
+//! thread if the writer is idle, and so saves two wake-ups.
 
 use std::fs::File;
 use std::io;
@@ -18,8 +18,7 @@ use super::log_files::{LogFiles, offset};
 use super::options::Options;
 use super::progress::Progress;
 
-/// A file is made longer by so many zeros at once: a sync of bytes that a file has already needs no change of the file
-/// system's own records.
+/// A log file is preallocated by this many zeros at once, so that an fsync needs no file system metadata update.
 const ZEROS_BYTES: usize = 1 << 20;
 /// They are written in pieces. The kernel caches a large write in one large folio, and would walk all of it for each commit.
 static ZEROS: [u8; 32 << 10] = [0; _];
@@ -27,9 +26,9 @@ static ZEROS: [u8; 32 << 10] = [0; _];
 /// change costs little beside the batch.
 const LARGE_BATCH_BYTES: usize = ZEROS_BYTES / 8;
 
-/// What waits to be written.
+/// The frames queued for the next write.
 pub(super) struct Queue {
-    /// Room for a batch's header, then frames; empty when nothing waits.
+    /// Space for a batch's header, then frames; empty when nothing waits.
     buffer: Vec<u8>,
     /// The position of the buffer's first byte.
     base: u64,
@@ -41,7 +40,7 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    /// Where the log ends with what waits.
+    /// The log's end position, including queued frames.
     pub(super) fn end(&self) -> Position {
         Position(self.base + self.buffer.len() as u64)
     }
@@ -147,7 +146,7 @@ impl Log {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Tells the writer that something waits.
+    /// Wakes the log's writer thread.
     pub(super) fn ring(&self) {
         self.bell.notify_one();
     }

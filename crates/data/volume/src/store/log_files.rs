@@ -122,7 +122,7 @@ impl LogFiles {
         File::open(&self.folder)?.sync_all()
     }
 
-    /// What is written at `position`; none when its file was removed.
+    /// Reads the bytes at `position`; none when its file was removed.
     pub(super) fn read(&self, position: u64, len: u32) -> io::Result<Option<Bytes>> {
         let found = {
             let files = self.read_files();

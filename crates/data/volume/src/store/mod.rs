@@ -9,8 +9,8 @@
 //!
 //! How it is used
 //! - [`SegmentStore::open`] says what was found. [`SegmentStore::append`] adds [`Entry`]s in the order of the calls, for any
-//!   segments together, and returns at once with a [`Position`]; [`SegmentStore::synced`] waits for it. What is appended is
-//!   read at once, before it is on disk.
+//!   segments together, and returns at once with a [`Position`]; [`SegmentStore::synced`] waits for it. Appended entries are
+//!   readable at once, before they are on disk.
 //! - [`SegmentStore::read_page`] reads a page at an LSN. [`SegmentStore::records`] and [`SegmentStore::headers`] serve peers.
 //! - [`SegmentStore::list_pages`] says which pages there are.
 //! - [`SegmentStore::coalesce`] applies records to pages and truncates the log. Nothing of this happens by itself: the caller
@@ -27,8 +27,8 @@
 //! Invariants
 //! - After a write or a sync that failed every call fails: nothing is tried again. The process should end and open anew.
 //! - A record is in the log until it is in pages that are on disk. A version of a page stays while somebody may read it.
-//! - A torn end of the log is cut off, since it was never confirmed; any other damage is told, see [`Damage`]. A bit that flips
-//!   in the very last batch looks like a torn end.
+//! - A torn end of the log is cut off, since it was never confirmed; any other damage is reported, see [`Damage`]. A bit that
+//!   flips in the very last batch looks like a torn end.
 //! - Memory: the headers of all records in the log, [`Options::record_cache_bytes_max`] of their contents, and what waits to
 //!   be written, up to [`QUEUE_BYTES_MAX`].
 

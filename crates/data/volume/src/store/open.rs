@@ -1,4 +1,4 @@
-//! Opening a store: the end of the log, what it says, and what the pages say.
+//! Opens a store: finds the end of the log, replays it, and merges it with the page store.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -74,7 +74,7 @@ impl SegmentStore {
     }
 }
 
-/// The end of the log, what it says, and whether anything in it is damaged.
+/// Returns the log's end, its replayed state, and whether any of it is damaged.
 pub(super) fn read_log(files: &LogFiles) -> Result<(Tail, Replayed, bool), StoreError> {
     let mut tail = seal_tail(files)?;
     let mut replayed = replay(files, tail.end, &Restarts::new())?;
@@ -86,7 +86,7 @@ pub(super) fn read_log(files: &LogFiles) -> Result<(Tail, Replayed, bool), Store
     Ok((tail, replayed, damaged))
 }
 
-/// Begins a new file with what is sound of the last batch, so that nothing counts of the file before that may not have been
+/// Begins a new file with the intact part of the last batch, so that nothing counts of the file before that may not have been
 /// synced: what a failed sync left in the memory of the operating system is read like what is on disk.
 fn seal_tail(files: &LogFiles) -> Result<Tail, StoreError> {
     let Some(newest) = files.starts().last().copied() else {
@@ -134,7 +134,7 @@ fn seal_tail(files: &LogFiles) -> Result<Tail, StoreError> {
         }
     }
     if header.is_none() {
-        // The file has to stay until the damage is told.
+        // The file has to stay until the damage is reported.
         start = (start + batch.len() as u64).max(newest + 1);
         batch.clear();
     }
@@ -147,7 +147,7 @@ fn seal_tail(files: &LogFiles) -> Result<Tail, StoreError> {
     })
 }
 
-/// All that is known at the start.
+/// The state recovered at startup.
 #[derive(Default)]
 struct Joined {
     registry: Registry,
@@ -156,7 +156,7 @@ struct Joined {
     pages_lost: Vec<u32>,
 }
 
-/// Puts together what the log and the pages say.
+/// Rebuilds the segments' state from the log and the page store.
 fn join(pages: &PageStore, mut replayed: Replayed, damaged: bool) -> Result<Joined, StoreError> {
     let mut joined = Joined::default();
     let mut metas = BTreeMap::new();
@@ -197,7 +197,7 @@ fn join(pages: &PageStore, mut replayed: Replayed, damaged: bool) -> Result<Join
     Ok(joined)
 }
 
-/// A segment and what is told of it. `meta` is none within when it is damaged.
+/// Builds a segment and its startup report. The inner option of `meta` is none if its metadata is damaged.
 fn assemble(
     number: u32,
     mut building: Building,

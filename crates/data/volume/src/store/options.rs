@@ -12,20 +12,20 @@ pub const QUEUE_BYTES_MAX: usize = 256 << 20;
 /// Sizes of a store.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// Seals records and pages.
+    /// Encrypts records and pages.
     pub cipher: Cipher,
     /// A log file that has more bytes takes no further batch.
     pub log_file_bytes: u64,
     /// Bytes of log that stay although they could be removed: peers that were away for a while are served from them.
     pub log_bytes_kept: u64,
-    /// Bytes of records that are kept in memory; others are read back from the log. What waits to be written is in memory
-    /// in any case, up to [`QUEUE_BYTES_MAX`].
+    /// Bytes of records that are kept in memory; others are read back from the log. Queued writes are in memory in any case, up
+    /// to [`QUEUE_BYTES_MAX`].
     pub record_cache_bytes_max: u64,
     /// A page file that has more bytes takes no further pages.
     pub page_file_bytes: u64,
     /// Memory for blocks of the index of pages.
     pub page_cache_bytes: u64,
-    /// What is broken on purpose.
+    /// The injected faults.
     pub faults: Arc<Faults>,
 }
 

@@ -18,7 +18,7 @@ const REST_MAX: Duration = Duration::from_millis(20);
 /// A node outside the quickest quorum gets its records in batches, which are less far apart than this.
 const QUIET_AFTER: Duration = Duration::from_millis(100);
 
-/// The rests of one piece of work.
+/// Throttles one background task.
 pub(super) struct Pace<'a> {
     store: &'a SegmentStore,
     step_began: Instant,
@@ -31,7 +31,7 @@ pub(super) struct Pace<'a> {
 pub struct Hurry<'a>(&'a AtomicUsize);
 
 impl SegmentStore {
-    /// For a caller that waits for background work.
+    /// Suspends throttling while a caller waits for background work.
     pub fn hurry(&self) -> Hurry<'_> {
         let hurried = &self.log().hurried;
         hurried.fetch_add(1, Ordering::Relaxed);

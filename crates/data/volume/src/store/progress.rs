@@ -13,7 +13,7 @@ struct Reached {
     failed: Option<Arc<str>>,
 }
 
-/// Told by the log's writer, watched by all who wait.
+/// The log's synced position, which its writer updates and all waiters watch.
 pub(super) struct Progress {
     reached: watch::Sender<Reached>,
     /// For threads that wait: held while `reached` changes.

@@ -131,7 +131,7 @@ impl SegmentStore {
         Ok(index.above(above).map(|slot| slot.header).collect())
     }
 
-    /// From where to where the segment reaches.
+    /// The LSN range that the segment covers.
     ///
     /// # Errors
     /// When the segment is unknown or the store has stopped.

@@ -1,8 +1,8 @@
-//! From the log's files to what they say of each segment.
+//! Replays the log files into each segment's state.
 //!
-//! Damage of a frame whose header is sound is damage of one segment; where no header can be read, all segments may have
-//! had something. Of a damaged segment the records that follow are dropped; a state that follows counts, as it replaces
-//! whatever was before it.
+//! Damage of a frame whose header is intact is damage of one segment; where no header can be read, all segments may have had
+//! something. Of a damaged segment the records that follow are dropped; a state that follows counts, as it replaces whatever was
+//! before it.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -22,7 +22,7 @@ use super::walk::{Part, frames, walk};
 /// Where to begin with a segment, by its number.
 pub(super) type Restarts = HashMap<u32, u64>;
 
-/// What the log says.
+/// The result of replaying the log.
 #[derive(Default)]
 pub(super) struct Replayed {
     pub(super) segments: BTreeMap<u32, Building>,
@@ -34,10 +34,10 @@ pub(super) struct Replayed {
     hole: Option<u64>,
 }
 
-/// What the log says of a segment.
+/// One segment's state during log replay.
 #[derive(Default)]
 pub(super) struct Building {
-    /// None while no frame was read that says it.
+    /// The segment's id and page size; none until a frame with them is read.
     pub(super) identity: Option<(SegmentId, u32)>,
     pub(super) index: Index,
     /// Damage in the log that was read.
@@ -56,7 +56,7 @@ impl Building {
         found.state_lost |= state_lost;
     }
 
-    /// The damage that was found and that which was told before.
+    /// The damage that was found and that which was reported before.
     pub(super) fn damage(&self) -> Option<Damage> {
         let told = self.index.damage.map(|(damage, _)| damage);
         match (told, self.found) {

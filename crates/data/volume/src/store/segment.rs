@@ -1,4 +1,4 @@
-//! What is known of one segment in memory: where each of its records stands in the log, by LSN and by page.
+//! A segment's in-memory index: each record's position in the log, by LSN and by page.
 //!
 //! ```text
 //!      gone_to            coalesced_to
@@ -59,7 +59,7 @@ impl Segment {
         }
     }
 
-    /// What it says of itself to whoever begins to use it.
+    /// The segment's state, in the form reported at startup.
     pub(super) fn tells(&self) -> FoundSegment {
         let index = self.index();
         let coalesced_to = index.coalesced_to;
@@ -74,7 +74,7 @@ impl Segment {
         }
     }
 
-    /// Held shortly; never over a disk.
+    /// Locks the index. Hold it briefly, and never across disk I/O.
     pub(super) fn index(&self) -> MutexGuard<'_, Index> {
         self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -84,7 +84,7 @@ impl Segment {
         StoreError::BadRecord { segment, lsn }
     }
 
-    /// Where its pages lie. They stay there while the right to write them is held.
+    /// The layers that hold the segment's pages. They do not change while its page write lock is held.
     pub(super) fn layers(&self) -> Arc<Layers> {
         let layers = self.layers.lock();
         Arc::clone(&layers.unwrap_or_else(PoisonError::into_inner))
@@ -95,7 +95,7 @@ impl Segment {
         *held = Arc::new(layers);
     }
 
-    /// The right to write pages. Taken before the index.
+    /// Takes the page write lock. It comes before the index lock.
     pub(super) fn pages(&self) -> MutexGuard<'_, ()> {
         self.pages.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -127,9 +127,9 @@ pub(super) struct Index {
     pub(super) coalesced_to: Lsn,
     /// Up to where somebody is coalescing: nothing below may be discarded.
     pub(super) coalescing_to: Lsn,
-    /// What can be read.
+    /// The LSNs at which the segment can be read.
     kept: Kept,
-    /// The points at the last removal of old versions, and up to where it looked.
+    /// The points at the last removal of old versions, and up to where it scanned.
     pub(super) swept: Kept,
     /// The last record at or below each point that is kept. A view holds its volume's LSN, and reads a group as of that record.
     tails: BTreeMap<Lsn, Lsn>,
@@ -360,7 +360,7 @@ impl Index {
     /// The record was put into the log again.
     pub(super) fn move_to(&mut self, record: Record, position: u64, len: u32) {
         if let Some(slot) = self.records.get_mut(&record.header.lsn) {
-            // A record of an older file grows by its seal.
+            // A record of an older file grows when it is encrypted.
             let bytes = if record.header.lsn <= self.coalesced_to {
                 &mut self.kept_bytes
             } else {

@@ -1,4 +1,4 @@
-//! The store, and who waits for it.
+//! The segment store's handle, and waiting for its syncs.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
@@ -23,7 +23,7 @@ pub struct SegmentStore {
 
 pub(super) struct Inner {
     pub(super) mark: EncryptionMark,
-    /// The end of the log at the start. All records behind it are sealed.
+    /// The end of the log at the start. All records after it are encrypted.
     pub(super) opened_at: u64,
     pub(super) running: RunningLog,
     pub(super) pages: PageStore,
@@ -85,7 +85,7 @@ impl SegmentStore {
             .contains_key(segment)
     }
 
-    /// A segment as [`SegmentStore::open`] tells of it.
+    /// A segment as [`SegmentStore::open`] reports it.
     ///
     /// # Errors
     /// When the segment is unknown or the store has stopped.

@@ -1,8 +1,8 @@
 //! Keeping the log short.
 //!
-//! Files go oldest first. What is still needed of a file is put into the log again, at its end, and synced, before the file
-//! is removed: after a crash in between both copies say the same. Old files hold nothing that voids newer entries, so they
-//! can go before those that follow.
+//! Files go oldest first. A file's live data is put into the log again, at its end, and synced, before the file is removed: after
+//! a crash in between both copies say the same. Old files hold nothing that voids newer entries, so they can go before those that
+//! follow.
 
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError};
@@ -19,23 +19,23 @@ use super::segment_store::SegmentStore;
 /// Bytes of frames that are put into the log again at once.
 const CARRIED_BYTES_MAX: usize = 4 << 20;
 
-/// How many times longer than what is needed of it the log may be: each byte is carried on about once for two that go.
+/// Maximum ratio of the log's size to its live data. About one byte is rewritten for every two freed.
 const LENGTH_PER_NEEDED: u64 = 3;
 
 /// Files that the log has at most while they are small: each start begins one.
 const FILES_MAX: usize = 64;
 
-/// What a segment takes in the log at least.
+/// The minimum space that a segment takes in the log.
 const SEGMENT_BYTES: u64 = 128;
 
 /// Up to where each segment's pages are on disk, by its number.
 type Persisted = HashMap<u32, Lsn>;
 
 impl SegmentStore {
-    /// Removes log files from the oldest on, as long as the log has more bytes than [`super::Options::log_bytes_kept`] and
-    /// than three times what is needed of it, or is in too many small files. Records that are not coalesced and states in these files are put into the log
-    /// again before. Also gives back the room of segments that were dropped. [`SegmentStore::coalesce`] calls it; a node
-    /// whose segments only take states calls it by itself now and then. Blocks on disks.
+    /// Removes log files from the oldest on, as long as the log has more bytes than [`super::Options::log_bytes_kept`] and than
+    /// three times what is needed of it, or is in too many small files. Records that are not coalesced and states in these files
+    /// are put into the log again before. Also frees the space of segments that were dropped. [`SegmentStore::coalesce`] calls
+    /// it; a node whose segments only take states calls it by itself now and then. Blocks on disks.
     ///
     /// # Errors
     /// `BadRecord` when a record that is needed is damaged: mend it. Else when the store has stopped.
@@ -120,7 +120,7 @@ impl SegmentStore {
             let push = |out: &mut Vec<u8>| out.extend_from_slice(state);
             index.state_at = queue.push(segment.number, Kind::State, push).0;
         }
-        // A state takes back what damage is told, so that stands behind it.
+        // A state entry clears the reported damage, so the damage entry must follow it.
         if let Some((damage, at)) = index.damage
             && (at < end || state.is_some())
         {
@@ -196,7 +196,7 @@ impl SegmentStore {
         self.log().progress.sound(step)
     }
 
-    /// After damage was found: puts all that is sound into the log again, says that it begins there, and removes the files
+    /// After damage was found: puts all that is intact into the log again, says that it begins there, and removes the files
     /// before.
     pub(super) fn heal(&self) -> Result<(), StoreError> {
         let truncating = self.inner.truncating.lock();
@@ -217,16 +217,16 @@ impl SegmentStore {
         self.remove_files_before(begin, position)
     }
 
-    /// Whether records or pages of an older release may still lie unsealed.
+    /// Whether records or pages of an older release may still be unencrypted.
     #[must_use]
     pub fn has_old_data(&self) -> bool {
         !self.inner.mark.is_complete()
     }
 
-    /// Writes those again, sealed, and removes their files. Blocks, while the store goes on serving.
+    /// Rewrites an older release's records and pages encrypted, and removes their files. Blocks, while the store goes on serving.
     ///
     /// # Errors
-    /// When the disk lacks room, or damage keeps a file. It may be called again.
+    /// When the disk lacks space, or damage keeps a file. It may be called again.
     pub fn encrypt_old_data(&self) -> Result<(), StoreError> {
         if !self.has_old_data() {
             return Ok(());

@@ -9,9 +9,9 @@ use super::codec::{
 /// A part of a log file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Part {
-    /// A batch whose header is sound; `body` is shorter than it was when the file is.
+    /// A batch whose header is intact; `body` is shorter than it was when the file is.
     Batch { position: u64, body: Bytes },
-    /// What begins here cannot be read, up to the next part.
+    /// An unreadable range, from this position to the next part.
     Hole { position: u64 },
 }
 
@@ -53,7 +53,7 @@ fn position_of(start: u64, at: usize) -> u64 {
     start + (at - FILE_HEADER_BYTES) as u64
 }
 
-/// Where the next sound header of a batch is.
+/// Where the next intact header of a batch is.
 fn next_batch(contents: &Bytes, start: u64, from: usize) -> Option<usize> {
     let rest = contents.get(from..)?;
     let magic = rest.windows(BATCH_MAGIC.len()).enumerate();

@@ -1,4 +1,4 @@
-//! What changed between two images of a page: records carry that, and no whole pages where it can be helped.
+//! Computes the delta between two images of a page, so that records avoid full page images where possible.
 
 use bytes::Bytes;
 

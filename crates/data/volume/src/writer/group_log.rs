@@ -1,6 +1,6 @@
 //! The records of one protection group that some copy may still lack.
 //!
-//! Invariant: in the order of LSNs; a record goes when every copy that counts has it, or when there is no room and a write
+//! Invariant: in the order of LSNs; a record goes when every copy that counts has it, or when the buffer is full and a write
 //! quorum has it: a copy that lags behind that far asks its peers.
 
 use std::collections::VecDeque;
@@ -9,7 +9,7 @@ use crate::protocol::{Lsn, Record};
 
 /// Bytes of records that are kept for copies that lag.
 const RETAINED_BYTES_MAX: usize = 32 << 20;
-/// What a record costs beside its payload.
+/// The memory overhead of a record, besides its payload.
 const RECORD_OVERHEAD_BYTES: usize = 64;
 
 #[derive(Default)]

@@ -1,4 +1,4 @@
-//! The short way of a commit: the thread that syncs sends the records and reads the answers itself.
+//! The fast path of a commit: the thread that syncs sends the records and reads the answers itself.
 //!
 //! It takes a node's lane only if that node has confirmed all that it was sent. It counts only an answer in which every copy has all
 //! records. After any other outcome the node's sender sends them again, and deals with refusals and failures as always.
@@ -21,7 +21,7 @@ const IDLE_MAX: Duration = Duration::from_secs(10);
 /// Pause after an attempt to open one. A node of an earlier release refuses each.
 const REOPEN_AFTER: Duration = Duration::from_secs(10);
 
-/// One sender's lane.
+/// One sender's lane: its dedicated connection for the commit fast path.
 #[derive(Default)]
 pub(super) struct LaneSlot {
     pub(super) free: Option<Lane>,
@@ -52,7 +52,7 @@ impl LaneSlot {
     }
 }
 
-/// Records on their way to one node.
+/// A fast-path append in flight to one node.
 pub(super) struct Trip {
     lane: Lane,
     place: Place,

@@ -21,9 +21,9 @@ use crate::writer::volume::Volume;
 
 /// Longest wait for one segment's answer.
 const CALL_TIMEOUT: Duration = Duration::from_secs(3);
-/// Pause before a segment is asked again that did not answer.
+/// Retry backoff for a segment that did not respond.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
-/// Pause before a segment is asked again that lacks records.
+/// Interval for polling a segment that lacks records.
 const POLL_AGAIN: Duration = Duration::from_millis(10);
 /// How long the other segments are awaited once a write quorum has answered that may rest on an older disk.
 const STRAGGLER_WAIT: Duration = Duration::from_secs(3);
@@ -45,7 +45,7 @@ pub enum OpenError {
     /// A segment has promised a higher epoch to somebody else.
     #[error("another writer has the volume at epoch {0}")]
     Fenced(VolumeEpoch),
-    /// A group has other segments by now than those that were named. Who opens the volume again names them, at another epoch.
+    /// A group's membership differs from the given layout. Open the volume again with the new layout, at another epoch.
     #[error("the volume's segments have changed while it was opened")]
     Changed,
 }
@@ -61,7 +61,8 @@ enum Answer {
 type SealReply = (GroupIndex, u32, bool, Answer);
 
 impl Volume {
-    /// Takes the volume over. It waits for as long as a write quorum of some group does not answer; `tell` hears where it stands.
+    /// Takes the volume over. It waits for as long as a write quorum of some group does not answer; `tell` receives progress
+    /// reports.
     ///
     /// # Errors
     /// When another writer was given a higher epoch, or segments were replaced meanwhile.
@@ -100,7 +101,7 @@ impl Volume {
                 Some(answer) = asked.join_next() => answer,
                 () = tokio::time::sleep(ASK_AGAIN) => continue,
             };
-            // Each round looks at all segments, so it takes all answers that are there.
+            // Each round examines all segments, so it takes all answers that are there.
             for answer in std::iter::successors(Some(answer), |_| asked.try_join_next()) {
                 let (group, copy, adopts, answer) =
                     answer.expect("a call neither panics nor is ended");
@@ -132,7 +133,7 @@ fn segment(volume: &VolumeId, group: GroupIndex, copy: u32) -> SegmentId {
     }
 }
 
-/// Asks a segment once. What did not come to anything is answered after a pause, as it will be asked again.
+/// Sends one request to a segment. A fruitless attempt returns after a backoff, because it will be retried.
 async fn ask(caller: Arc<Caller>, segment: SegmentId, place: Place, wanted: Wanted) -> SealReply {
     let group = segment.group;
     let copy = segment.copy;

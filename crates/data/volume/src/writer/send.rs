@@ -34,7 +34,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// Pause after a failure.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// What one call came to.
+/// The result of one append RPC.
 type Answer = Result<Vec<Reached>, CallError>;
 
 /// A call's answer, and how far each copy was known to reach when it left.
@@ -129,7 +129,7 @@ impl Task {
         }
     }
 
-    /// Has the next call begin where the copies stand.
+    /// Makes the next call resend from the copies' confirmed position.
     fn rewind(&self) {
         let stand = self.stand();
         if let Some(sender) = self.shared.lock().sender(self.group, &self.place) {
@@ -162,7 +162,7 @@ impl Task {
         });
     }
 
-    /// Where the copy that has least stands.
+    /// The lowest SCL among this node's copies.
     fn stand(&self) -> Lsn {
         let inner = self.shared.lock();
         let reached = self
@@ -239,7 +239,7 @@ impl Task {
         });
     }
 
-    /// Takes an answer in; `alone` when no other call was under way. False when it is to be begun again.
+    /// Processes a response; `alone` if no other call was in flight. False if sending must restart from the confirmed position.
     async fn heard(&self, (answer, before): Called, alone: bool) -> bool {
         let answers = match answer {
             Ok(answers) if answers.len() == self.copies.len() => answers,

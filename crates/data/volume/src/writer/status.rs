@@ -1,4 +1,4 @@
-//! How an open volume stands, for whoever shows it.
+//! The status of an open volume, for reporting.
 
 use std::sync::atomic::Ordering;
 
@@ -33,7 +33,7 @@ pub struct VolumeStatus {
 /// A protection group as the writer sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupStatus {
-    /// Which one.
+    /// The group's index.
     pub group: GroupIndex,
     /// The membership that quorums are counted of.
     pub membership: MembershipEpoch,
@@ -50,14 +50,14 @@ pub struct GroupStatus {
 pub struct CopyStatus {
     /// Which copy.
     pub copy: u32,
-    /// Where it lies.
+    /// The node that holds the copy.
     pub node: NodeId,
-    /// How far it reaches.
+    /// The copy's SCL: the end of its gapless chain of records.
     pub scl: Lsn,
 }
 
 impl Volume {
-    /// How the volume stands.
+    /// The volume's current status.
     #[must_use]
     pub fn status(&self) -> VolumeStatus {
         let layout = self.shared.reading.layout();

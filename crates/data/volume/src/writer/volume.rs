@@ -35,20 +35,20 @@ const LATE_FACTOR: u32 = 3;
 const LATE_MIN: Duration = Duration::from_millis(2);
 /// How long a write waits for the volume to grow.
 const GROW_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a sync waits before the log says for whom.
+/// How long a sync waits before it logs the copies that it waits for.
 const TELL_AFTER: Duration = Duration::from_secs(5);
 /// Part of the last protection group that may be used before another one is asked for, in hundredths.
 const GROW_AT_PERCENT: u64 = 75;
 
-/// What all parts of an open volume share.
+/// The state that all parts of an open volume share.
 pub(super) struct Shared {
     inner: Mutex<Outgoing>,
-    /// Rings when VDL rises, room is made, groups are added, or the volume ends.
+    /// Notified when VDL rises, buffer space is freed, groups are added, or the volume ends.
     changed: Condvar,
     pub(super) caller: Arc<Caller>,
     pub(super) reading: Reading,
     pub(super) ahead: ReadAhead,
-    /// How many protection groups whoever keeps the catalog is asked for.
+    /// The number of protection groups requested from the layout's owner.
     wanted_groups: watch::Sender<u32>,
     ended: watch::Sender<bool>,
     /// Payload bytes that nodes took, for each copy.
@@ -67,7 +67,7 @@ impl Shared {
         self.inner.lock().expect("no holder panics")
     }
 
-    /// Wakes whoever waits for VDL or room.
+    /// Wakes the threads that wait for VDL or for buffer space.
     pub(super) fn ring(&self) {
         self.changed.notify_all();
     }
@@ -156,7 +156,7 @@ impl Volume {
         why.unwrap_or(PagesError::Fenced)
     }
 
-    /// Waits until there is room for this many records and every group that they need is there.
+    /// Waits until there is capacity for this many records and every group that they need is there.
     fn wait_for_space<'a>(
         &'a self,
         mut inner: MutexGuard<'a, Outgoing>,
@@ -306,7 +306,7 @@ impl Pages for Volume {
     }
 }
 
-/// Says which copies a sync waits for.
+/// Logs which copies a sync waits for.
 fn tell_what_is_missing(core: &Writer, lsn: Lsn) {
     for group in core.groups() {
         let copies = core.membership(group).map(Membership::copies);

@@ -30,7 +30,7 @@ fn write_round(volume: &Volume, round: u64) {
     }
 }
 
-/// What a view has, page by page, read one by one.
+/// Reads all of a view's pages, one by one.
 fn all_of(pages: &impl Pages) -> BTreeMap<u64, Bytes> {
     let read = |page| (page, pages.read(PageId(page)).unwrap());
     let all = (0..PAGES + 10).map(read);
@@ -85,7 +85,7 @@ async fn a_view_is_copied_page_by_page_while_the_writer_goes_on() {
     let copied = view.clone();
     let part = blocking(move || to_part(&copied)).await;
 
-    // What an attempt that did not end has left in the volume must not stay.
+    // The leftovers of an interrupted attempt must not survive.
     let other = region.other_volume().await;
     let left = region.open_other(&other, 1).await;
     blocking(move || {

@@ -1,4 +1,4 @@
-//! Commits on lanes, and the way back to the senders.
+//! Commits on the fast path, and the fallback to the sender tasks.
 
 use std::time::{Duration, Instant};
 

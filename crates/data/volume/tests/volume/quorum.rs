@@ -171,7 +171,7 @@ async fn a_copy_that_is_lost_is_replaced_by_one_that_takes_pages_from_its_peers(
     drop(volume);
     region.lose('c');
     region.revive('c').await;
-    // What was lost is not made again under its number: nobody knows any more what it promised.
+    // A lost segment is not recreated under its number, because its promises are lost too.
     assert_eq!(region.lost('c').len(), 2);
     let next = region.open(2).await.unwrap();
     for (lost, new) in [(4, 6), (5, 7)] {

@@ -1,4 +1,4 @@
-//! Reading a volume beside its writer, without one, and ahead of who asks.
+//! Reading a volume beside its writer, without one, and with read-ahead.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

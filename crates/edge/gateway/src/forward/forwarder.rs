@@ -29,11 +29,11 @@ pub const DEFAULT: &str = "default";
 /// Marks a forwarded call, so that it cannot go round in a circle.
 const FORWARDED: &str = "x-quorate-forwarded";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Up to the head of the answer. A Lambda function may run for 15 minutes.
+/// Timeout for the response headers. A Lambda function may run for 15 minutes.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(16 * 60);
 /// Servers close idle connections after a few seconds, and a call that meets that is lost.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Of an answer that the gateway reads itself.
+/// Maximum size of a response that the gateway reads itself.
 const READ_BYTES_MAX: usize = 16 << 20;
 const READ_TIMEOUT: Duration = Duration::from_secs(50);
 
@@ -240,7 +240,7 @@ fn refuse_error_page(
     Ok(())
 }
 
-/// Reading the host's authorities takes time, so it is done only where they are needed.
+/// Loading the host's CA certificates takes time, so it is done only where they are needed.
 pub(super) fn tls(is_needed: bool) -> rustls::ClientConfig {
     let mut roots = rustls::RootCertStore::empty();
     if is_needed {

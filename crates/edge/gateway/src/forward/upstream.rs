@@ -19,7 +19,7 @@ const AWS_DOMAINS: [&str; 5] = [
     ".amazonwebservices.com.cn",
     ".aws",
 ];
-/// Headers of one connection (RFC 9110, section 7.6.1).
+/// Hop-by-hop headers (RFC 9110, section 7.6.1).
 const OF_CONNECTION: [&str; 8] = [
     "connection",
     "expect",
@@ -45,7 +45,7 @@ const PRESIGNED: [&str; 7] = [
 pub struct Upstream {
     /// From [`parse_url`].
     pub url: Uri,
-    /// The key that it takes.
+    /// The access key for this endpoint.
     pub key: UpstreamKey,
 }
 

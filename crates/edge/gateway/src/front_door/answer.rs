@@ -96,7 +96,7 @@ pub(crate) fn overloaded() -> FrontDoorError {
     }
 }
 
-/// 503 for a connection that finds no place.
+/// 503 for a connection above the connection limit.
 pub(crate) fn too_many_connections() -> FrontDoorError {
     FrontDoorError {
         status: StatusCode::SERVICE_UNAVAILABLE,
@@ -105,7 +105,7 @@ pub(crate) fn too_many_connections() -> FrontDoorError {
     }
 }
 
-/// 503 for a service that took too long. What was asked may still be done.
+/// 503 for a service that took too long. The request may still take effect.
 pub(crate) fn no_answer() -> FrontDoorError {
     FrontDoorError {
         status: StatusCode::SERVICE_UNAVAILABLE,

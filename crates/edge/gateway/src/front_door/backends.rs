@@ -22,7 +22,7 @@ pub struct Backends {
     pub metrics: Option<Arc<dyn MetricsPage>>,
     /// Answers browsers.
     pub browser: Option<Arc<dyn BrowserPages>>,
-    /// Set in the mode for tests.
+    /// Set in test mode.
     pub test_mode: Option<TestMode>,
 }
 

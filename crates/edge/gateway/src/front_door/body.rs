@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::front_door::answer;
 use crate::front_door::config::FrontDoorConfig;
 
-/// A body and the room that it takes among all bodies; the room is free again when this is dropped.
+/// A request body with its share of the memory budget for all bodies. Dropping it releases the share.
 pub(crate) struct HeldBody {
     pub(crate) bytes: Bytes,
     pub(crate) _space: Option<OwnedSemaphorePermit>,
@@ -21,7 +21,7 @@ pub(crate) struct HeldBody {
 /// Reads the whole body.
 ///
 /// # Errors
-/// 413 when it is too large, 408 when it is too slow, 503 when there is no room, 400 when it breaks off.
+/// 413 when it is too large, 408 when it is too slow, 503 when the memory budget is exhausted, 400 when it breaks off.
 pub(crate) async fn read(
     mut body: Incoming,
     bytes_max: u32,
@@ -53,7 +53,7 @@ pub(crate) async fn read(
                     if bytes.len() + data.len() > length as usize {
                         return Err(answer::too_large(bytes_max));
                     }
-                    // Room is taken for what has come, not for what was announced: that costs nothing.
+                    // Charge the budget for received bytes, not announced ones: announcing costs a client nothing.
                     let came = u32::try_from(bytes.len() + data.len()).expect("it has a bound");
                     let has = held.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
                     let needed = came.saturating_sub(config.body_bytes_free) - has as u32;

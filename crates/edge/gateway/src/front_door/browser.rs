@@ -1,4 +1,4 @@
-//! Pages for browsers, which bring their own check of who asks and may answer with a stream.
+//! Pages for browsers, which do their own authentication and may answer with a stream.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! What can be set at the front door.
+//! The settings of the API listener.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -21,9 +21,9 @@ pub struct FrontDoorConfig {
     pub headers_max: usize,
     /// Bytes of one request's body.
     pub body_bytes_max: u32,
-    /// Bytes of all bodies held at once; a request that finds no room waits, then gets 503.
+    /// Bytes of all bodies held at once; a request that does not fit waits, then gets 503.
     pub bodies_bytes_max: u32,
-    /// Bytes of a body that need no room there: most calls have fewer, and go on while large ones fill it.
+    /// Bytes of each body that are exempt from the shared budget, so that small calls continue while large ones exhaust it.
     pub body_bytes_free: u32,
     /// Time for a new connection's first byte to come, and again for its TLS handshake.
     pub first_byte_timeout_ms: u64,

@@ -1,7 +1,7 @@
 //! Work that is finished once it has begun, whether or not anybody waits for it.
 //!
-//! It runs in the task of who waits. Only when that one goes away it gets a task of its own: a task for each request would
-//! cost more than the signature's check.
+//! It runs in the waiter's task. Only if the waiter is dropped does it get a task of its own: a task for each request would cost
+//! more than the signature's check.
 
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -32,7 +32,7 @@ impl<T: Send + 'static> Future for Finished<T> {
         let Some(work) = &mut self.work else {
             return Poll::Pending;
         };
-        // What panicked is dropped and never looked at again.
+        // A future that panicked is dropped and never polled again.
         let polled = catch_unwind(AssertUnwindSafe(|| work.as_mut().poll(context)));
         let done = match polled {
             Ok(Poll::Pending) => return Poll::Pending,

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Invariants
-//! - No service sees a request whose signature has not been checked, except in the mode for tests.
+//! - No service sees a request whose signature has not been checked, except in test mode.
 //! - Every buffer and wait has a bound in `FrontDoorConfig`.
 //! - A client without a key keeps nobody else out: neither by connections nor by bodies that do not end.
 

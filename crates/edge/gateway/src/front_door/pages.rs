@@ -5,7 +5,7 @@ use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 
 use crate::front_door::answer::whole;
 
-/// What `/metrics` answers.
+/// The source of the `/metrics` page.
 pub trait MetricsPage: Send + Sync {
     /// The page, in Prometheus's text format.
     fn render(&self) -> String;
@@ -87,7 +87,7 @@ pub(crate) fn health(is_ready: bool) -> Response<Bytes> {
 /// Seconds for which a browser may remember a preflight's answer, as at AWS.
 const PREFLIGHT_SECONDS: &str = "172800";
 
-/// The answer to a browser that asks whether a page may call: it may, what it then asks is signed.
+/// The response to a CORS preflight. Any origin is allowed, because the actual request must be signed.
 fn preflight(asked: &HeaderMap) -> Response<Bytes> {
     let mut response = whole(StatusCode::OK, "text/plain", "");
     allow_origin(response.headers_mut());

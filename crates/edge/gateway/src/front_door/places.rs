@@ -1,10 +1,9 @@
-//! The places of connections at the door, and who leaves when they are all taken.
+//! The API listener's connection slots, and eviction when all are taken.
 //!
-//! Nobody waits for those who say nothing: the longest silent one of them makes room. So connections that send nothing, or no
-//! good signature, keep nobody else out, though all of them come from one address, as everything does on one machine. Only while
-//! every place has a signed request is one more connection refused.
+//! The longest-idle connection is evicted for a new one. So silent or unsigned connections cannot lock others out, even if all
+//! clients share one address. A connection is refused only while every slot serves a signed request.
 //!
-//! Invariant: a connection whose signed request is being answered is never asked to leave.
+//! Invariant: a connection whose signed request is being answered is never evicted.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -17,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 /// Time for a client to read its answer before its connection counts as idle.
 const READ_WITHIN: Duration = Duration::from_secs(5);
 
-/// All places.
+/// The table of connection slots.
 pub(crate) struct Places {
     max: usize,
     taken: Mutex<Taken>,
@@ -29,18 +28,18 @@ struct Taken {
     seats: BTreeMap<u64, Sitter>,
 }
 
-/// A connection that has a place.
+/// A connection that holds a slot.
 #[derive(Debug, Clone)]
 struct Sitter {
     address: IpAddr,
     /// Whether it has sent a request with a good signature.
     is_known: bool,
-    /// From when on it may be asked to leave; none while it is answered.
+    /// The time from which it may be evicted; none while a request is being served.
     idle_from: Option<Instant>,
     leave: CancellationToken,
 }
 
-/// A connection's place; free again when it is dropped.
+/// A connection's slot, released when dropped.
 pub(crate) struct Seat {
     places: Arc<Places>,
     number: u64,
@@ -62,7 +61,7 @@ impl Places {
         self.taken.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Gives a connection a place, another one's if need be. None while all of them are being answered.
+    /// Gives a connection a slot, evicting another if needed. None while all are serving requests.
     pub(crate) fn take(self: &Arc<Places>, address: IpAddr) -> Option<Seat> {
         let now = Instant::now();
         let mut taken = self.taken();
@@ -90,8 +89,8 @@ impl Places {
     }
 }
 
-/// The connection that makes room: one that has shown no key before one that has, then one of the address with the most
-/// connections, then the one that has been idle for longest. None when all are being answered, or were a moment ago.
+/// Chooses the connection to evict: unauthenticated ones first, then one of the address with the most connections, then the one
+/// that has been idle for longest. None when all are being answered, or have just been.
 fn decide_leaving(seats: &BTreeMap<u64, Sitter>, now: Instant) -> Option<u64> {
     let mut of_address: BTreeMap<IpAddr, usize> = BTreeMap::new();
     for sitter in seats.values() {
@@ -106,18 +105,18 @@ fn decide_leaving(seats: &BTreeMap<u64, Sitter>, now: Instant) -> Option<u64> {
 }
 
 impl Seat {
-    /// Waits until another connection needs the place.
+    /// Waits until this connection is evicted.
     pub(crate) async fn is_needed(&self) {
         self.leave.cancelled().await;
     }
 
-    /// Keeps the place while a signed request is answered, and while the answer is read. None when another connection has it:
-    /// the request must not begin then, as nobody would hear its answer.
+    /// Protects the slot from eviction while a signed request is answered, and while the answer is read. None when another
+    /// connection has it: the request must not begin then, as nobody would hear its answer.
     pub(crate) fn work(&self) -> Option<Working<'_>> {
         self.set(None).then_some(Working(self))
     }
 
-    /// Whether the place is still its own.
+    /// Sets the idle time, and returns whether the connection still holds its slot.
     fn set(&self, idle_from: Option<Instant>) -> bool {
         let mut taken = self.places.taken();
         let Some(sitter) = taken.seats.get_mut(&self.number) else {

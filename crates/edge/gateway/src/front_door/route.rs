@@ -26,7 +26,7 @@ use crate::front_door::finished::{Finished, Panicked};
 use crate::front_door::places::Seat;
 use crate::front_door::test_mode::refuse_foreign_pages;
 
-/// Of a forwarded body that is read for its signature. Lambda takes 50 MB of code in base64.
+/// Maximum size of a forwarded body that is read for its signature. Lambda takes 50 MB of code in base64.
 const FORWARDED_BYTES_MAX: u32 = 72 << 20;
 
 pub(crate) struct ApiRequest<'a> {
@@ -77,7 +77,7 @@ impl ApiRequest<'_> {
         }
     }
 
-    /// Only S3's signature can be checked before the body has come. The mode for tests also passes on plain URLs of objects.
+    /// Only S3's signature can be checked before the body has come. Test mode also passes on plain URLs of objects.
     fn is_streamed(&self) -> bool {
         match self.claimed {
             Some(scope) => scope.is_object_storage(),
@@ -166,7 +166,7 @@ impl ApiRequest<'_> {
             .map(|service| service.side(&call));
         match (service, side) {
             (None, _) | (_, Some(Side::There)) => {
-                // Boxed, so that requests for items do not carry room for it.
+                // Boxed, to keep the futures of item requests small.
                 Box::pin(self.forward(&admitted, &call, Outgoing::Whole(held.bytes.clone()))).await
             }
             (Some(service), None | Some(Side::Here)) => self
@@ -265,7 +265,7 @@ impl ApiRequest<'_> {
         })
     }
 
-    /// None outside the mode for tests, and for a request that names no service.
+    /// Admits a request without a signature check. None outside test mode, and for a request that names no service.
     fn admit_to_tests(&self) -> Option<Result<Admitted, FrontDoorError>> {
         let mode = self.backends.test_mode.as_ref()?;
         let mut scope = match self.claimed {

@@ -1,4 +1,4 @@
-//! Listens, holds the bounds on connections, and stops in order.
+//! Accepts connections, enforces their limits, and shuts down gracefully.
 
 use std::convert::Infallible;
 use std::io;
@@ -36,10 +36,10 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// How long an answer may lie unread by its client.
 const UNREAD_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Connections that are told at once why they are closed; more are closed without a word.
+/// Maximum connections that concurrently get an error response before closing. Others are closed silently.
 const REFUSALS_MAX: usize = 256;
 
-/// How long a client may take to hear it, and what is read of its request meanwhile.
+/// Timeout for delivering a refusal, and the maximum request bytes drained meanwhile.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
 const REFUSED_BYTES_MAX: u64 = 1 << 20;
 
@@ -167,7 +167,7 @@ async fn open(
     within: Duration,
 ) -> Option<Transport> {
     let opened = async {
-        // Looking at it, as a socket may be called readable without a byte in it.
+        // Peek, because a socket may be reported readable without any data.
         let mut byte = [0];
         timeout(within, stream.peek(&mut byte)).await??;
         if byte != [tls::HANDSHAKE] {

@@ -1,4 +1,4 @@
-//! The mode for tests: any key and any region name will do (`docs/testing.md`).
+//! Test mode: any key and any region name will do (`docs/testing.md`).
 
 use std::net::IpAddr;
 

@@ -30,7 +30,7 @@ pub enum CertificateError {
     /// The key is unreadable. The parser's own words may quote it.
     #[error("the key is not an unencrypted private key in PEM form")]
     Key,
-    /// They are of different pairs.
+    /// The certificate does not match the key.
     #[error("the key does not belong to the first certificate")]
     Mismatch,
     /// The TLS library does not support them.

@@ -1,4 +1,4 @@
-//! One question of a resolver, and its answer.
+//! Answers one DNS query.
 
 use hickory_proto::op::{Message, MessageType, Metadata, OpCode, Query, ResponseCode};
 use hickory_proto::rr::rdata::{A, AAAA, SOA};
@@ -7,12 +7,12 @@ use quorate_control::NAME_DOMAINS;
 
 use super::known::Names;
 
-/// Seconds for which resolvers may keep an address.
+/// The DNS TTL of an address, in seconds.
 const TTL_S: u32 = 5;
-/// Seconds for which they may keep that there is no such name: it may be an endpoint in a moment.
+/// The negative caching TTL, in seconds. It is short because the endpoint may soon exist.
 const ABSENT_S: u32 = 1;
 
-/// The answer to a message; none to one that is no question, or that cannot be read.
+/// The response to a DNS message; none if it is not a query or is malformed.
 pub(super) fn answer(names: &Names, request: &[u8]) -> Option<Vec<u8>> {
     let request = Message::from_vec(request).ok()?;
     if request.metadata.message_type != MessageType::Query {
@@ -63,7 +63,7 @@ fn look_up(names: &Names, query: &Query, response: &mut Message) -> ResponseCode
     }
 }
 
-/// Says for how long a resolver may keep that there is nothing.
+/// The SOA record that carries the negative caching TTL.
 fn authority(domain: &str) -> Record {
     let name = Name::from_ascii(format!("{domain}.")).expect("the domains are names");
     let soa = SOA::new(name.clone(), name.clone(), 1, 60, 60, 60, ABSENT_S);

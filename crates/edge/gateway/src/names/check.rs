@@ -1,4 +1,4 @@
-//! Whether this host finds the names.
+//! Checks whether this host resolves the endpoints' DNS names.
 
 use std::io;
 use std::net::{IpAddr, ToSocketAddrs};
@@ -13,23 +13,23 @@ use super::Resolution;
 use super::hosts;
 use super::known::Names;
 
-/// How often the note is looked for.
+/// Interval for polling the file that records the host's DNS setup.
 const POLL_EVERY: Duration = Duration::from_secs(1);
-/// How many looks later a host that finds the names is asked again.
+/// Polls between two checks of a host that resolves the names.
 const POLLS_BETWEEN: u32 = 30;
-/// Questions without an answer in a row after which names are told no more: one may be lost.
+/// Consecutive failed lookups after which clients no longer get names. A single query may be lost.
 const MISSES_MAX: u32 = 3;
 
-/// Keeps the host's lines, and has the relay tell names while this host finds them.
+/// Maintains our entries in the hosts file, and has the relay advertise names while this host resolves them.
 pub(super) struct Check {
     names: Arc<Names>,
     note: PathBuf,
-    /// Questions without an answer in a row.
+    /// Consecutive failed lookups.
     misses: u32,
     polls: u32,
-    /// The way that was noted at the last look.
+    /// The resolution mechanism found by the last poll.
     way: Option<Resolution>,
-    /// What went wrong at the last look, so that it is told once.
+    /// The last poll's error, kept so that it is logged once.
     trouble: Option<String>,
 }
 
@@ -45,7 +45,7 @@ impl Check {
         }
     }
 
-    /// Goes on looking until the gateway ends.
+    /// Polls until the gateway stops.
     pub(super) async fn watch(mut self, stop: CancellationToken) {
         let mut bell = self.names.relay.changes();
         loop {
@@ -76,7 +76,7 @@ impl Check {
         tell(&self.names, self.misses < MISSES_MAX);
     }
 
-    /// Brings the host's lines to what is noted; whether the host was told to find the names.
+    /// Reconciles the hosts file with the recorded setup. Returns whether the host is set up to resolve the names.
     fn keep(&mut self) -> io::Result<bool> {
         let before = std::mem::replace(&mut self.way, read(&self.note)?);
         match &self.way {
@@ -87,7 +87,7 @@ impl Check {
             }
             Some(Resolution::Resolver) => {}
             None => {
-                // Whoever removed the note removed our lines, too; we may have written them a moment later.
+                // Whoever removed the note removed our lines, too; we may have written them just afterwards.
                 if let Some(Resolution::Hosts(file)) = before {
                     hosts::remove_hosts(&file)?;
                 }
@@ -106,7 +106,7 @@ fn tell(names: &Names, found: bool) {
     }
 }
 
-/// How this host was told to find the names; none while it was not.
+/// Reads this host's recorded DNS setup, if any.
 fn read(note: &Path) -> io::Result<Option<Resolution>> {
     match std::fs::read(note) {
         Ok(text) => Ok(Some(serde_json::from_slice(&text)?)),
@@ -115,7 +115,7 @@ fn read(note: &Path) -> io::Result<Option<Resolution>> {
     }
 }
 
-/// Asks as programs on this host do.
+/// Tests name resolution through the system resolver.
 async fn finds(names: &Names) -> bool {
     let (tell, told) = oneshot::channel();
     let probe = names.probe.clone();

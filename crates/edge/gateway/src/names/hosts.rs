@@ -1,4 +1,4 @@
-//! Our lines in the host's file of names, where no resolver can be told to ask us.
+//! Our entries in the hosts file, for hosts whose resolver cannot forward to our DNS server.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;

@@ -1,4 +1,4 @@
-//! The names that there are, now and a while ago.
+//! The endpoints' DNS names, current and recent.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
@@ -17,7 +17,7 @@ pub struct NamesConfig {
     pub listen: SocketAddr,
     /// How old answers are, to try an application against a resolver that is behind.
     pub stale_ms: u64,
-    /// How many of a hundred questions fail, to try an application against a resolver that flaps.
+    /// The percentage of queries that fail, to test an application against a flapping resolver.
     pub failing_percent: u8,
 }
 
@@ -44,7 +44,7 @@ impl Names {
         }
     }
 
-    /// Whether this question is one of those that are to fail.
+    /// Whether to inject a failure into this query.
     pub(super) fn fails(&self) -> bool {
         rand::rng().random_range(0..100) < self.config.failing_percent
     }
@@ -57,14 +57,14 @@ impl Names {
         self.told().get(name).copied()
     }
 
-    /// The names as they were when answers begin to say so.
+    /// The names that answers currently serve, after the configured staleness.
     fn told(&self) -> Addresses {
         let seen = self.seen.lock().expect("no holder panics");
         let newest = seen.iter().rev().find(|(since, _)| self.is_told(*since));
         newest.map(|(_, names)| names.clone()).unwrap_or_default()
     }
 
-    /// Whether answers say what became so at this moment.
+    /// Whether a change made at this time is old enough to appear in answers.
     fn is_told(&self, since: Instant) -> bool {
         since.elapsed() >= Duration::from_millis(self.config.stale_ms)
     }
@@ -75,7 +75,7 @@ impl Names {
         if seen.back().is_none_or(|(_, last)| *last != names) {
             seen.push_back((Instant::now(), names));
         }
-        // What no answer says any more.
+        // Drop the versions that answers no longer serve.
         while seen.get(1).is_some_and(|(since, _)| self.is_told(*since)) {
             seen.pop_front();
         }

@@ -1,7 +1,7 @@
 //! Names for endpoints: a small DNS server, and whether this host resolves them.
 //!
-//! Names are told to clients only where the host finds them, so that nobody gets one that leads nowhere. Whoever sets a host
-//! up leaves a note; without it nothing is asked of the host's resolver.
+//! Clients get names only where the host resolves them. Setting up a host writes a note file; without it, the host's resolver is
+//! never queried.
 
 mod answer;
 mod check;
@@ -26,7 +26,7 @@ pub use known::NamesConfig;
 
 const FIRST_POLL: Duration = Duration::from_secs(2);
 
-/// How a host was told to find the names.
+/// The mechanism by which a host resolves the endpoints' names.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Resolution {
@@ -36,12 +36,12 @@ pub enum Resolution {
     Hosts(PathBuf),
 }
 
-/// Answers for the names of a relay's endpoints, and has the relay tell them while this host finds them.
+/// Starts the DNS server for a relay's endpoints, and has the relay advertise names while this host resolves them.
 ///
 /// `note` is the file in which a [`Resolution`] stands once somebody has set the host up. Returns where the server listens.
 ///
 /// # Errors
-/// When the server's port is taken; the host's file of names is kept all the same.
+/// When the server's port is taken; the hosts file is maintained all the same.
 pub async fn start(
     config: NamesConfig,
     relay: &Relay,
@@ -52,7 +52,7 @@ pub async fn start(
     tokio::spawn(known::follow(names.clone(), stop.clone()));
     let listens = serve::start(names.clone(), stop).await;
     let mut check = Check::new(names, note);
-    // Before the first request is answered: who was told names finds them again. A slow resolver is not waited for.
+    // Check before the first request, so that clients that got names before get them again. A slow resolver is not waited for.
     let first = tokio::time::timeout(FIRST_POLL, check.poll()).await;
     tracing::debug!(
         in_time = first.is_ok(),

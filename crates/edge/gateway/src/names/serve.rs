@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use super::answer::answer;
 use super::known::Names;
 
-/// No question is longer; longer messages are cut, and do not parse.
+/// Maximum size of a DNS query. Longer messages are truncated, and do not parse.
 const QUESTION_BYTES: usize = 4_096;
 /// How long a connection may say nothing, or not take an answer.
 const IDLE: Duration = Duration::from_secs(5);

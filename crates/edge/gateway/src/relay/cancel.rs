@@ -29,7 +29,7 @@ pub trait CancelHandler: Send + Sync {
     ) -> Boxed<'a, ()>;
 }
 
-/// What the first bytes of a connection are.
+/// The classification of a connection's first bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Opening {
     /// Too few to say.

@@ -1,4 +1,4 @@
-//! What can be set at the relays.
+//! The relays' settings.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -41,9 +41,9 @@ pub struct RelayConfig {
     pub files_max: usize,
     /// How long a client of PostgreSQL, which speaks first, may say nothing.
     pub first_byte_ms: u64,
-    /// Idle time after which a peer is asked whether it is still there.
+    /// Idle time before the first TCP keepalive probe.
     pub keepalive_idle_s: u64,
-    /// Time between such questions; three without an answer end the connection.
+    /// Interval between keepalive probes. Three unanswered ones end the connection.
     pub keepalive_interval_s: u64,
     /// How long sent bytes may lie unacknowledged by the target's host, 0 for the kernel's default.
     /// Off by default: the kernel counts a peer that is alive but does not read (a bulk load waiting

@@ -20,11 +20,11 @@ use crate::relay::pump::{First, pump};
 use crate::relay::slot::{Membership, Slot};
 use crate::relay::stats::add;
 
-/// Questions to a silent peer that may go unanswered.
+/// TCP keepalive probes that may go unanswered.
 const KEEPALIVE_RETRIES: u32 = 3;
 const KNOCK_EVERY: Duration = Duration::from_secs(1);
 
-/// Carries one client. Runs on a lane; `me` ends it.
+/// Relays one client. Runs on a copying thread; `me` aborts it.
 pub(crate) async fn carry(line: Arc<Line>, client: StdStream, peer: SocketAddr, me: AbortHandle) {
     let outcome = match TcpStream::from_std(client) {
         Ok(client) => carry_inner(&line, client, &me).await,
@@ -86,10 +86,10 @@ async fn carry_inner(line: &Arc<Line>, mut client: TcpStream, me: &AbortHandle) 
     ended.map(drop)
 }
 
-/// A connection whose both sides stand.
+/// A connection that is established on both sides.
 struct Opened<'a> {
     backend: TcpStream,
-    /// What the client has sent and the target has not seen.
+    /// Bytes read from the client and not yet sent to the target.
     first: Vec<u8>,
     membership: Membership<'a>,
 }
@@ -145,7 +145,7 @@ async fn open<'a>(
     }
 }
 
-/// Connects to the target of the moment, again and again until one takes the connection.
+/// Connects to the current target, and retries until one accepts.
 async fn connect<'a>(line: &'a Arc<Line>, me: &AbortHandle) -> (TcpStream, Membership<'a>) {
     let config = &line.shared.config;
     let slot: &'a Slot = &line.slot;
@@ -223,7 +223,7 @@ fn hand_on_cancel(line: &Arc<Line>, packet: &[u8]) {
         return;
     };
     add(&shared.stats.cancels);
-    // Whose backend it names is not known here: the others do not know the key.
+    // The backend's server is unknown here, so send it to all targets. The others do not know the key.
     for target in line.slot.targets().addresses {
         let line = Arc::clone(line);
         let limit = shared.config.wait();

@@ -5,9 +5,9 @@
 //! than that: they wait there for a target.
 //!
 //! Invariants
-//! - What the relay cuts when a target or its epoch goes is cut here, too: the kernel ends the connections, whatever their
-//!   server does.
-//! - Nobody is led to a target that a record before the newest one named.
+//! - Steered connections are cut like relayed ones when their target or its epoch changes: the kernel ends the connections,
+//!   whatever their server does.
+//! - No connection is steered to the target of an outdated record.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -24,13 +24,13 @@ use tokio::sync::watch;
 use crate::relay::follow::Line;
 use crate::relay::slot::Targets;
 
-/// Pause before a target is looked for again that does not let clients in; doubled each time.
+/// Initial backoff for probing a target that does not accept clients. It doubles each time.
 const PAUSE: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Within this time the relay has taken every connection that came to its own listener.
 const TAKEN: Duration = Duration::from_millis(50);
 
-/// Leads an endpoint's connections for as long as the endpoint is there. The relay has to listen on its address meanwhile.
+/// Steers an endpoint's connections for as long as the endpoint is there. The relay has to listen on its address meanwhile.
 pub(crate) async fn lead(line: &Line) {
     let at = line.at.on(line.shared.config.address);
     let (Some(steering), SocketAddr::V4(at)) = (&line.shared.steering, at) else {
@@ -54,7 +54,7 @@ pub(crate) async fn lead(line: &Line) {
 struct Leader<'s> {
     steering: &'s Steering,
     at: SocketAddrV4,
-    /// Whom connections were led to since they were last cut.
+    /// The targets to which connections were steered since the last cut.
     led: BTreeSet<(Epoch, SocketAddr)>,
 }
 
@@ -102,7 +102,7 @@ impl Leader<'_> {
         }
     }
 
-    /// Leads connections to the target as soon as it lets clients in; false when they are not to be led.
+    /// Steers connections to the target as soon as it lets clients in; false when they are not to be steered.
     async fn lead(&mut self, line: &Line, held: &Targets) -> bool {
         let &[target] = held.addresses.as_slice() else {
             return false;
@@ -125,7 +125,7 @@ impl Leader<'_> {
                 let found = tokio::task::spawn_blocking(move || find_listener(server)).await;
                 match found.map_err(io::Error::other).flatten() {
                     Ok(Some(listener)) => {
-                        // Before anybody can be led: whoever is must be found when it is time to cut.
+                        // Record the target before steering begins, so that a later cut finds every steered connection.
                         self.led.insert((held.epoch, target));
                         line.leads.store(true, Ordering::Relaxed);
                         match self.steering.lead(self.at, listener.as_fd()) {
@@ -184,7 +184,8 @@ fn cut_led(at: SocketAddrV4) -> io::Result<u64> {
     Ok(count + more)
 }
 
-/// Cuts what engines have, and of what nobody has taken yet those that waited before; how many, and which others wait.
+/// Cuts the connections that engines hold, and unaccepted ones that were already waiting. Returns the count, and the other
+/// waiting connections.
 fn cut_those(at: SocketAddrV4, waited: &[Connection]) -> io::Result<(u64, Vec<Connection>)> {
     let own = Owner::User(nix::unistd::geteuid().as_raw());
     let mut count = 0;

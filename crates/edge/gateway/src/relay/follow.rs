@@ -26,10 +26,10 @@ use crate::relay::ports::Reservations;
 use crate::relay::slot::{Slot, Targets};
 use crate::relay::stats::{EndpointReport, RelayStats, RelayStatsRead};
 
-/// A knock that is lost is repeated.
+/// Capacity of the channel that reports connections without a target. A lost report is repeated.
 const KNOCKS_MAX: usize = 1_024;
 
-/// What all endpoints share.
+/// The state that all endpoints share.
 pub(crate) struct Shared {
     pub(crate) config: RelayConfig,
     pub(crate) stats: RelayStats,
@@ -61,9 +61,9 @@ pub(crate) struct Line {
     pub(crate) protocol: EndpointProtocol,
     pub(crate) slot: Slot,
     pub(crate) listening: AtomicBool,
-    /// Whether connections were led past the relay.
+    /// Whether connections were steered past the relay.
     pub(crate) leads: AtomicBool,
-    /// Told of each connection that comes to the relay although others are led past it.
+    /// Notified of each connection that reaches the relay although steering is active.
     pub(crate) knock: Notify,
     pub(crate) places: Arc<Semaphore>,
     pub(crate) shared: Arc<Shared>,
@@ -209,7 +209,7 @@ impl Relay {
         }
     }
 
-    /// Has clients be told names rather than addresses, or not; returns how it was.
+    /// Sets whether clients get DNS names instead of addresses. Returns the previous setting.
     #[must_use]
     pub fn tell_names(&self, tell: bool) -> bool {
         self.shared.tells_names.swap(tell, Ordering::Relaxed)
@@ -221,7 +221,7 @@ impl Relay {
         self.shared.stats.read()
     }
 
-    /// Each endpoint as it is at the moment, in the order of regions and ids.
+    /// The current state of each endpoint, ordered by region and id.
     #[must_use]
     pub fn endpoints(&self) -> Vec<EndpointReport> {
         let lines = self.shared.lines();

@@ -69,7 +69,7 @@ async fn take_all(line: &Arc<Line>, listener: &TcpListener) {
     }
 }
 
-/// Tries that may fail before somebody is told.
+/// Failed bind attempts before the failure is reported.
 const WARN_AFTER_TRIES: u32 = 3;
 
 /// Binds the endpoint's address, waiting for whoever holds it.
@@ -81,7 +81,7 @@ async fn bind_at_last(line: &Line) -> TcpListener {
     loop {
         match bind(config.listens_at(line.at)).and_then(TcpListener::from_std) {
             Ok(listener) => return listener,
-            // A renamed endpoint's port is free again a moment after its first try.
+            // A renamed endpoint's port is free again shortly after its first try.
             Err(error) if tries != WARN_AFTER_TRIES => {
                 tries = tries.saturating_add(1);
                 tracing::debug!(endpoint = %line.id, at = %line.at, %error, "the address is still in use");
@@ -149,7 +149,7 @@ fn hand_over(line: &Arc<Line>, client: TcpStream, peer: SocketAddr) -> io::Resul
     Ok(())
 }
 
-/// What a database of this protocol says when it has too many clients. Nothing where the protocol is not known.
+/// The protocol's "too many connections" error. Empty for an unknown protocol.
 fn refusal(protocol: EndpointProtocol) -> &'static [u8] {
     match protocol {
         // ErrorResponse, which a server may send before the client has said anything.

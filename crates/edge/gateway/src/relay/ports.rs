@@ -1,4 +1,4 @@
-//! Addresses held for endpoints that are about to be.
+//! Address reservations for endpoints that are being created.
 
 use std::collections::HashMap;
 use std::net::{SocketAddr, TcpListener};
@@ -20,8 +20,8 @@ pub(crate) struct Reservations {
 }
 
 impl Reservations {
-    /// Binds `wanted`, else its port at the first address that has it free, else the first free port of the range; none
-    /// when all are taken. `owned` says where endpoints are already, bound at the moment or not.
+    /// Binds `wanted`, else its port at the first address that has it free, else the first free port of the range; none when all
+    /// are taken. `owned` says where endpoints are already, whether or not they are currently bound.
     pub(crate) fn reserve(
         &self,
         wanted: EndpointAddress,

@@ -40,7 +40,7 @@ struct Flow {
     closed: bool,
 }
 
-/// Who ended a connection.
+/// The side that ended a connection first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum First {
     Client,

@@ -1,9 +1,9 @@
 //! Whether a PostgreSQL server that takes connections lets anybody in.
 //!
-//! One that recovers listens already, and refuses everybody who comes: poolers that hear it stay away for a while. Its
-//! answer to a client mostly comes encrypted, so the relay asks for itself, by a connection that goes no further than its
-//! first message. That happens where there is a doubt: after a target refused a connection or ended one by itself, and
-//! when nobody has asked for a moment.
+//! One that recovers listens already, and refuses everybody who comes: poolers that hear it stay away for a while. Its answer to
+//! a client mostly comes encrypted, so the relay asks for itself, by a connection that goes no further than its first message.
+//! That happens where there is a doubt: after a target refused a connection or ended one by itself, and when the last probe is no
+//! longer recent.
 
 use std::collections::HashMap;
 use std::io;
@@ -15,7 +15,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
-/// How long an answer holds. A node and its server can be killed and listen again within half a second.
+/// How long a probe's result is cached. A node and its server can be killed and listen again within half a second.
 const HOLDS: Duration = Duration::from_millis(100);
 /// Protocol 3.0, and a user that no server has (`pg_hba.conf` lets it come as far as the question for its password, so that
 /// the server's log has nothing of it).
@@ -35,7 +35,7 @@ impl Readiness {
         self.known.lock().expect("no holder of the lock panics")
     }
 
-    /// The target may have ended or started again.
+    /// Invalidates a target's cached readiness, because it may have stopped or restarted.
     pub(crate) fn doubt(&self, target: SocketAddr) {
         self.known().remove(&target);
     }
@@ -54,7 +54,7 @@ impl Readiness {
     }
 }
 
-/// Any answer but one is a server that is up: what it has against a client it tells that client.
+/// Probes a server. Any response other than "cannot connect now" means that it is up.
 async fn asks(target: SocketAddr) -> io::Result<bool> {
     let mut stream = TcpStream::connect(target).await?;
     stream.write_all(GREETING).await?;

@@ -1,9 +1,9 @@
 //! One endpoint's targets, and the connections that hang on them.
 //!
 //! Invariants
-//! - `members` holds only connections entered under the epoch and to a target of this moment; a change takes the others
-//!   out and ends their tasks, in the same critical section that makes it visible, so that no connection can slip from
-//!   an old target past the change.
+//! - `members` holds only connections entered under the current epoch and to a current target; a change takes the others out and
+//!   ends their tasks, in the same critical section that makes it visible, so that no connection can slip from an old target past
+//!   the change.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -59,7 +59,7 @@ struct Member {
     task: AbortHandle,
 }
 
-/// A connection's place among the members; leaving is dropping it.
+/// A connection's registration with its endpoint, removed when dropped.
 pub(crate) struct Membership<'a> {
     slot: &'a Slot,
     number: u64,
@@ -78,7 +78,7 @@ impl Slot {
         }
     }
 
-    /// The targets of this moment.
+    /// The current targets.
     pub(crate) fn targets(&self) -> Targets {
         self.targets.borrow().clone()
     }
@@ -112,7 +112,7 @@ impl Slot {
         cut
     }
 
-    /// What clients are told of the cluster's nodes.
+    /// The cluster's nodes, as reported to clients.
     pub(crate) fn cluster(&self) -> Option<ClusterConfiguration> {
         let cluster = self.cluster.lock();
         cluster.expect("no holder of the lock panics").clone()

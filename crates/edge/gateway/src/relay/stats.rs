@@ -19,7 +19,7 @@ pub struct RelayStats {
     pub(crate) refused: AtomicU64,
 }
 
-/// The counters at one moment.
+/// A snapshot of the relays' counters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RelayStatsRead {
     /// Connections taken since the start.
@@ -43,7 +43,7 @@ pub struct RelayStatsRead {
 }
 
 impl RelayStats {
-    /// Reads all counters; each is exact, together they may be a moment apart.
+    /// Reads all counters; each is exact, but they are not read atomically.
     #[must_use]
     pub fn read(&self) -> RelayStatsRead {
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);

@@ -168,7 +168,7 @@ fn sessions(database: TcpListener) -> mpsc::UnboundedReceiver<TcpStream> {
                 let mut first = [0; GREETING.len()];
                 let seen = stream.peek(&mut first).await.unwrap_or_default();
                 if first[..seen] == *GREETING {
-                    // Who asked may have left.
+                    // The prober may have disconnected.
                     let _ = stream.write_all(b"R\0\0\0\x17").await;
                 } else if seen > 0 {
                     let _ = tell.send(stream);

@@ -13,7 +13,7 @@ use crate::keys_of_copies;
 pub(crate) const RELEASED: &[u8] = include_bytes!("../../fixtures/catalog-copy-1");
 pub(crate) const NAME: &str = "catalog/us-east-1/0000002a/000000000009";
 
-/// Key 1 opens the released copy, and key 2 was its region's key before.
+/// Key 1 decrypts the released copy, and key 2 was its region's key before.
 pub(crate) fn fake_key(number: u8) -> Key {
     format!("quorate-key-1.{number:064}").parse().unwrap()
 }

@@ -1,4 +1,4 @@
-//! Whether the archive would outlast the data folder, and whether it could be opened then.
+//! Whether the archive would outlast the data folder, and whether it could be decrypted then.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;

@@ -1,6 +1,6 @@
 //! This host's clock, and how far the nodes' clocks are from it.
 //!
-//! Leases need no common time. Signatures, certificates, restores to a moment and global tables do.
+//! Leases need no common time. Signatures, certificates, PITR and global tables do.
 
 use std::path::Path;
 use std::process::Command;
@@ -14,13 +14,13 @@ use crate::status::NodeStatus;
 
 const TIME: &str = "node.time";
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-/// Restores go to a second, so a greater difference shows.
+/// Maximum tolerated clock skew. PITR has a resolution of one second, so more would show.
 const APART_MS_MAX: u64 = 1_000;
 /// Files from other hosts may be this much ahead without harm.
 const AHEAD_MAX: Duration = Duration::from_secs(300);
 const REMEDY: &str = "Synchronise the clock, as with `sudo timedatectl set-ntp true`.";
 
-/// Has a node answer what time it is there.
+/// Registers the RPC handler that reports a node's time.
 pub fn tell_time(router: &mut Router) {
     router.on(TIME, |_, (): ()| {
         std::future::ready(Ok(UnixMillis::of_host()))

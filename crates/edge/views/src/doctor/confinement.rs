@@ -1,4 +1,4 @@
-//! Checks of how engines are kept apart, and whether their files can be sealed.
+//! Checks of how engines are kept apart, and whether their files can be encrypted.
 
 use quorate_engines::Mechanisms;
 use quorate_engines::fscrypt::{FolderEncryption, encryption_of};
@@ -10,7 +10,8 @@ use quorate_installation::layout::Layout;
 use super::Finding;
 use super::privileges::nearest_existing;
 
-/// The means that this host's nodes found at their last start. Before the first one, those that this process has.
+/// The confinement mechanisms that this host's nodes found at their last start. Before the first one, those that this process
+/// has.
 pub(super) fn confinement(layout: &Layout) -> Finding {
     const CHECK: &str = "confinement";
     const REMEDY: &str = "Run Quorate as root, or allow user namespaces on Linux 6.12 or later. See docs/confinement.md.";
@@ -54,7 +55,7 @@ pub(super) fn confinement(layout: &Layout) -> Finding {
     }
 }
 
-/// Nodes warn of each resource that is not sealed. So this warns only if the configuration asks for seals.
+/// Nodes warn of each resource that is not encrypted. So this warns only if the configuration requires encryption.
 pub(super) fn encryption(layout: &Layout, config: &Config) -> Finding {
     const CHECK: &str = "engine files";
     let lack = match encryption_of(nearest_existing(layout.root())) {

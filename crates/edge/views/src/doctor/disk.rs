@@ -1,4 +1,4 @@
-//! Room on the disk of the data folder.
+//! Free space on the disk of the data folder.
 
 use nix::sys::statfs::{TMPFS_MAGIC, statfs};
 
@@ -15,7 +15,7 @@ const FREE_BYTES_AMPLE: u64 = 2 << 30;
 /// A new PostgreSQL has about a thousand files.
 const FREE_FILES_MIN: u64 = 5_000;
 
-/// A file system at one moment.
+/// A file system's measured usage.
 #[derive(Debug, Clone, Copy)]
 struct Disk {
     free_bytes: u64,

@@ -21,7 +21,7 @@ pub struct Finding {
     pub check: &'static str,
     /// How much it matters.
     pub level: Level,
-    /// Whole sentences.
+    /// The finding, in complete sentences.
     pub found: String,
     /// The remedy; none if all is well.
     pub remedy: Option<String>,

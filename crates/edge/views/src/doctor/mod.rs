@@ -1,6 +1,6 @@
 //! Checks of this machine's abilities, with a remedy for each one that it lacks.
 //!
-//! The checks only look: they create no account and no folder.
+//! The checks are read-only: they create no account and no folder.
 
 mod archive;
 mod clocks;

@@ -1,4 +1,4 @@
-//! Checks of this user's rights: the data folder, the engines' account, open files.
+//! Checks of this user's permissions: the data folder, the engines' account, open files.
 
 use std::path::Path;
 

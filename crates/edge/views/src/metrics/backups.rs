@@ -1,4 +1,4 @@
-//! How the automated backups of each resource are: the figures behind `quorate backups`.
+//! The health of each resource's automated backups: the figures behind `quorate backups`.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use crate::metrics::resources::is_at_rest;
 /// The backups of one resource.
 #[derive(Default)]
 pub(super) struct BackupHealth {
-    /// The last moment that can be restored, or the resource's creation before there is one.
+    /// The latest restorable time, or the resource's creation before there is one.
     pub(super) latest: Option<UnixMillis>,
     /// Whether the last trial restore failed, or a table's backup is stuck; none where neither is known.
     pub(super) is_failing: Option<bool>,

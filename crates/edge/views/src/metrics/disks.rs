@@ -12,7 +12,7 @@ const MEASURE_EVERY: Duration = Duration::from_secs(5);
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Disk {
-    /// Without what the file system keeps for root.
+    /// Free bytes, without those reserved for root.
     pub(super) free_bytes: u64,
     pub(super) size_bytes: u64,
 }

@@ -52,7 +52,7 @@ const BACKUP_FAILING: Family = (
 pub(super) struct Samples(Vec<(Family, String, u64)>);
 
 impl Samples {
-    /// Of a region whose catalog does not answer.
+    /// The samples for a region whose catalog does not respond.
     pub(super) fn unanswered() -> Samples {
         Samples(vec![(CATALOG_UP, String::new(), 0)])
     }

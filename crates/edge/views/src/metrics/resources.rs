@@ -27,7 +27,7 @@ pub struct Resource {
     pub kind: &'static str,
     /// Its identifier.
     pub id: String,
-    /// Its status, as its API tells it.
+    /// Its status, as its API reports it.
     pub status: String,
     /// Its copies.
     pub members: Vec<ResourceStatus>,
@@ -59,7 +59,7 @@ impl Resource {
         members.filter(|member| matches!(member.role, "primary" | "writer"))
     }
 
-    /// By what the catalog and the nodes say: nothing is written to find out.
+    /// Whether the resource accepts writes, according to the catalog and the nodes. No test write is made.
     pub fn takes_writes(&self) -> Option<bool> {
         let leads = |m: &ResourceStatus| matches!(m.engine.as_deref(), Some("leading" | "writing"));
         let mut groups = self.volume.iter().flat_map(|volume| &volume.groups);

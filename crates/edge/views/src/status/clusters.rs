@@ -19,7 +19,7 @@ pub(crate) const PAUSED: &str = "paused";
 pub struct ClusterStatus {
     /// Its identifier.
     pub id: String,
-    /// Its status, as the API tells it.
+    /// Its status, as the API reports it.
     pub status: String,
     /// The version that it runs.
     pub engine_version: String,
@@ -37,7 +37,7 @@ pub struct ClusterStatus {
     pub writer_host: Option<IpAddr>,
     /// The port of its reader endpoint.
     pub reader_port: u16,
-    /// The same of the reader endpoint.
+    /// The reader endpoint's address, where it has one of its own.
     pub reader_host: Option<IpAddr>,
     /// Its trouble, in a sentence.
     pub detail: Option<String>,

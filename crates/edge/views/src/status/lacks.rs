@@ -21,12 +21,12 @@ const AT_REST: [&str; 8] = [
 ];
 
 impl RegionStatus {
-    /// A sentence for each lack; none if the region is whole.
+    /// One sentence for each missing piece of redundancy; none if the region is fully healthy.
     pub fn lacks(&self) -> Vec<String> {
         self.lacks_of(&|_| true)
     }
 
-    /// Those of some nodes. A member that is not placed yet has no node.
+    /// The missing redundancy on the selected nodes. A member that is not placed yet has no node.
     pub fn lacks_of(&self, counts: &dyn Fn(Option<&NodeId>) -> bool) -> Vec<String> {
         let down = self
             .nodes

@@ -1,4 +1,4 @@
-//! A region at one moment, and the rows of its nodes and instances.
+//! A snapshot of a region's status, and the rows of its nodes and instances.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -96,7 +96,7 @@ pub struct ResourceStatus {
     pub shard: Option<u16>,
     /// The kind of its resource.
     pub kind: &'static str,
-    /// Its status, as its API tells it.
+    /// Its status, as its API reports it.
     pub status: String,
     /// As in `primary`, `standby` or `reader`.
     pub role: &'static str,
@@ -104,13 +104,13 @@ pub struct ResourceStatus {
     pub node: Option<NodeId>,
     /// Its zone.
     pub zone: Option<ZoneName>,
-    /// How far the member's copy is, in the catalog's words.
+    /// The member's state, as the catalog records it.
     pub state: String,
     /// The node's report on the engine; none when it does not report.
     pub engine: Option<String>,
     /// Its resource's epoch.
     pub epoch: Epoch,
-    /// Whether it is in step with the copy that leads.
+    /// Whether the member is in sync with the primary.
     pub in_sync: bool,
     /// How far it is behind, in bytes of log.
     pub lag_bytes: Option<u64>,

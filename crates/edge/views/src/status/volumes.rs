@@ -1,4 +1,4 @@
-//! The volumes of clusters: where their log stands, and how each segment is.
+//! The volumes of clusters: their log positions, and each segment's health.
 //!
 //! The catalog says which segments there should be; what is known of them comes from the sessions of their nodes, and is
 //! as old as those: a segment may be further by now, and one of a lost node is shown without figures.
@@ -36,7 +36,7 @@ pub struct ClusterVolume {
     pub groups: Vec<GroupStatus>,
 }
 
-/// Where a volume's log stands, as its writer told last.
+/// A volume's log positions, as its writer last reported them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct LogStatus {
     /// The epoch at which the writer has the volume open.
@@ -51,7 +51,7 @@ pub struct LogStatus {
     pub payload_bytes: u64,
     /// The same, counted for each copy whose node took them.
     pub sent_bytes: u64,
-    /// When that was so, in milliseconds from the opening.
+    /// The time of the report, in milliseconds since the volume was opened.
     pub at_ms: u64,
     /// The log's growth per second between two reports; none where there was only one.
     pub rate: Option<LogRate>,
@@ -99,7 +99,7 @@ pub struct SegmentStatus {
     pub node: NodeId,
     /// That node's zone.
     pub zone: ZoneName,
-    /// None while it is away.
+    /// The segment complete LSN; none while the segment is unreachable.
     pub scl: Option<Lsn>,
     /// Its size: pages, without those that it shares with what it was cloned from, and log that is not in pages yet. None
     /// while it is away.
@@ -114,15 +114,15 @@ pub struct SegmentStatus {
     pub repair: Option<Progress>,
 }
 
-/// How a segment is.
+/// A segment's health.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Health {
-    /// Has what its group has.
+    /// In sync with its protection group.
     Sound,
-    /// Takes from its peers what it never had.
+    /// Fetches from its peers the data that it never had.
     Filling,
-    /// Takes from its peers what it lost.
+    /// Fetches from its peers the data that it lost.
     Repairing,
     /// Its node is lost, or does not have it.
     Away,
@@ -157,7 +157,7 @@ impl ClusterVolume {
             .flat_map(move |g| g.segments.iter().map(move |s| (of_group(g), s)))
     }
 
-    /// How many segments are so.
+    /// The number of segments in this state.
     pub fn count(&self, health: Health) -> usize {
         self.segments().filter(|(_, s)| s.health == health).count()
     }

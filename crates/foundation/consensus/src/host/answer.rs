@@ -1,4 +1,4 @@
-//! The answering side: messages of peers to the groups here.
+//! RPC handlers for peers' messages to this host's groups.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -23,7 +23,7 @@ use crate::types::Voter;
 const CAMPAIGN_TIME: Duration = Duration::from_secs(3);
 
 impl Host {
-    /// Answers the messages of other hosts.
+    /// Registers the RPC handlers for other hosts.
     pub fn route(self: &Arc<Self>, router: &mut Router) {
         let host = self.clone();
         router.on(PULSE, move |_: Requester, pulse: Pulse| {
@@ -50,10 +50,10 @@ impl Host {
         });
     }
 
-    /// Answers a question that a simulated network brought.
+    /// Handles a request from a simulated network.
     ///
     /// # Errors
-    /// What `Caller::call` gives as `Refused`.
+    /// The error text that `Caller::call` returns as `Refused`.
     #[doc(hidden)]
     pub async fn receive(
         self: &Arc<Self>,
@@ -97,7 +97,7 @@ impl Host {
         for (at, (group, ask)) in bundle.asks.into_iter().enumerate() {
             answers.push(Answer::Refused(String::from("it took too long")));
             match self.registry.get(group) {
-                // A peer's replica may be a moment ahead of this one, or behind; that is nothing to log.
+                // A peer's replica may be slightly ahead of this one, or behind; that is nothing to log.
                 None => answers[at] = Answer::Refused(format!("{group} is not here")),
                 Some(cell) => {
                     working.spawn(async move { (at, cell.answer(from, ask).await) });
@@ -111,7 +111,7 @@ impl Host {
                 }
             }
         };
-        // What is not done by then is answered as refused: it may or may not be done later.
+        // A message that is unfinished at the timeout is answered as refused. It may still take effect later.
         let _ = tokio::time::timeout(ANSWER_TIMEOUT, all).await;
         let from = self.hub.pulse;
         // A host whose storage failed meanwhile answers nothing, not even what it had done before.
@@ -158,14 +158,14 @@ impl Host {
     }
 }
 
-/// Whether entries come before which there is none.
+/// Whether the request's entries start at the beginning of the log.
 fn is_from_the_beginning(rpc: &AppendRequest) -> bool {
     rpc.prev_log_id.is_none() && !rpc.entries.is_empty()
 }
 
 impl Cell {
-    /// Whether this replica joined a group that runs, and has nothing yet. What a group's machine begins with is known to
-    /// the voters that form it alone, so the entries alone would not give the same state here.
+    /// Whether this replica joined a group that runs, and has nothing yet. Only the founding voters have the state machine's
+    /// initial state, so the entries alone would not give the same state here.
     fn needs_a_state(&self) -> bool {
         self.origin.is_none() && self.log.is_empty()
     }
@@ -271,7 +271,7 @@ impl Cell {
             };
             let mut server = self.server();
             let led = server.wait_for(|server| server.state == ServerState::Leader);
-            // Time running out is what the loop is for.
+            // A timeout needs no handling: the loop retries.
             if let Ok(Err(_)) = tokio::time::timeout(wait, led).await {
                 return Err(GroupError::Unavailable(String::from(
                     "this replica has stopped",

@@ -1,4 +1,4 @@
-//! A machine with what openraft wants to know of it.
+//! Adapts a group's state machine to openraft.
 //!
 //! Invariants
 //! - The machine's mark says which entries its state holds: applying goes on from there, each entry once.
@@ -29,7 +29,7 @@ use crate::host::types::{
 };
 use crate::types::Voter;
 
-/// What a machine's state covers; the machine keeps it as bytes.
+/// The state machine's last applied log id and membership, which it stores as opaque bytes.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Mark {
     pub(crate) last: Option<LogId>,
@@ -37,7 +37,7 @@ pub(crate) struct Mark {
 }
 
 impl Mark {
-    /// The mark of a state that a group begins with: as if it were what the entry that forms the group came to.
+    /// The applied position of a group's initial state, as if the entry that forms the group had produced it.
     pub(crate) fn of_birth(voters: &[Voter]) -> Mark {
         let first = LogId::new(LeaderId::default(), 0);
         let ids: BTreeSet<_> = voters.iter().map(Voter::id).collect();
@@ -78,7 +78,7 @@ pub fn voters_at(mark: &[u8]) -> io::Result<Vec<Voter>> {
     Ok(voters.cloned().collect())
 }
 
-/// When a machine is to be flushed, and the bell for it.
+/// Decides when a state machine is due for a flush, and notifies the flusher.
 pub(crate) struct FlushPace {
     pub(crate) every_entries: u64,
     pub(crate) every_bytes: u64,
@@ -111,7 +111,7 @@ impl FlushPace {
         }
     }
 
-    /// Whether a flush is wanted; asking takes the wish.
+    /// Returns and clears the flush request.
     pub(crate) fn take(&self) -> bool {
         self.wanted.swap(false, Ordering::AcqRel)
     }

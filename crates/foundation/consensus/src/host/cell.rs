@@ -50,7 +50,7 @@ impl Probe {
     }
 }
 
-/// To whom a leader gives way, and until when.
+/// The successor to which a leader yields, and the deadline.
 struct Yielding {
     to: Option<Voter>,
     until: BootTime,
@@ -70,7 +70,7 @@ pub(crate) struct Cell {
     pub(crate) probe: Arc<Probe>,
     pub(crate) first_election: Arc<FirstElection>,
     pub(crate) poll: Mutex<LeaderWatch>,
-    /// One round of confirmations at a time: who waits for it finds the lease that it brought.
+    /// Allows one round of leadership confirmation at a time. Waiters reuse the lease that it obtains.
     pub(crate) round: tokio::sync::Mutex<()>,
     pub(crate) renewing: AtomicBool,
     pub(crate) proposals: mpsc::Sender<Proposal>,
@@ -84,7 +84,7 @@ pub(crate) struct Cell {
     server: watch::Receiver<ServerMetrics>,
 }
 
-/// What a cell is made of.
+/// The components from which a replica is built.
 pub(crate) struct Parts {
     pub(crate) id: GroupId,
     pub(crate) hub: Arc<Hub>,
@@ -101,7 +101,7 @@ pub(crate) struct Parts {
     pub(crate) proposals: mpsc::Sender<Proposal>,
 }
 
-/// Keeps the log from being cut while it exists.
+/// A guard that prevents log truncation.
 pub(crate) struct KeptLog(Arc<AtomicUsize>);
 
 impl Drop for KeptLog {
@@ -150,7 +150,7 @@ impl Cell {
         self.yielding.lock().expect("no holder panics")
     }
 
-    /// Who this replica leads as; else who does.
+    /// This replica's leader id, or an error that names the current leader.
     ///
     /// # Errors
     /// `NotLeader`, or `Unavailable` when the host has stopped.

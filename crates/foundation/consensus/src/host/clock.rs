@@ -8,19 +8,19 @@ use nix::time::{ClockId, clock_gettime};
 use tokio::time::Instant;
 
 thread_local! {
-    /// What moments of this thread count from, when it simulates hosts.
+    /// The origin of this thread's simulated clock, if it simulates hosts.
     static SIMULATED_FROM: Cell<Option<Instant>> = const { Cell::new(None) };
 }
 
-/// What is added to simulated moments, so that none is the beginning of time.
+/// An offset for simulated instants, so that none is zero.
 const SIMULATED_BOOT: Duration = Duration::from_secs(3_600);
 
-/// A moment of this machine's boot clock, in nanoseconds.
+/// An instant of this machine's boot clock, in nanoseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(crate) struct BootTime(pub(crate) u64);
 
 impl BootTime {
-    /// This moment. A leader that was suspended must find its lease run out, so the clock is not `CLOCK_MONOTONIC`.
+    /// The current instant. A leader that was suspended must find its lease run out, so the clock is not `CLOCK_MONOTONIC`.
     pub(crate) fn now() -> BootTime {
         if let Some(from) = SIMULATED_FROM.get() {
             return BootTime((SIMULATED_BOOT + from.elapsed()).as_nanos() as u64);

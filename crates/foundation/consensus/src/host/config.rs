@@ -1,4 +1,4 @@
-//! Timing, bounds and what is asked of a host.
+//! A host's timeouts, limits and configuration.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,22 +23,22 @@ pub(crate) const APPEND_TIMEOUT_MS: u64 = 3_000;
 /// Longest wait for a vote, which has to reach two disks. Openraft also refuses votes for one millisecond more than
 /// this after each append, so it is well below the silence after which voters ask.
 pub(crate) const VOTE_TIMEOUT_MS: u64 = 500;
-/// Longest time that a peer works on one message of a bundle: it must not hold up the others. What takes longer is
-/// asked again, and is done by then.
+/// Longest time that a peer works on one message of a bundle: it must not hold up the others. A slower message is retried, and
+/// has finished by then.
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Pause after the first try to form a group whose other voters are not up yet; each later one is longer by as much,
-/// since a try ends the one before.
+/// Backoff after the first attempt to form a group whose other voters are not up yet. It grows linearly, because each attempt
+/// cancels the previous one.
 pub(crate) const FORM_RETRY_MS: std::ops::Range<u64> = 25..45;
 /// How often the preferred leader tries at that pace; then at the pace of other elections.
 pub(crate) const FORM_TRIES_MAX: u32 = 16;
-/// As many are left of these tries when a leader is known to be gone: the first pause is four times as long.
+/// The quick election attempts after a leader is known to be dead. Their first backoff is four times that of a new group.
 pub(crate) const SUCCEED_TRIES: u32 = FORM_TRIES_MAX - 3;
 /// Stagger of elections after a leader's host came back without its leadership.
 pub(crate) const REELECT_MS: std::ops::Range<u64> = 20..320;
 /// How much longer a replica waits that was seen to have less of the log than others.
 pub(crate) const OUTRANKED_FACTOR: u32 = 3;
-/// How often the host looks for groups that need an election.
+/// How often the host polls for groups that need an election.
 pub(crate) const POLL_EVERY: Duration = Duration::from_millis(50);
 
 /// Proposals that wait in one group; more are refused as unavailable.
@@ -47,8 +47,8 @@ pub(crate) const PROPOSALS_WAITING_MAX: usize = 8_192;
 pub(crate) const COMMANDS_PER_ENTRY_MAX: usize = 512;
 /// Bytes of commands in one log entry; a larger command has an entry to itself.
 pub(crate) const ENTRY_BYTES_MAX: usize = 1 << 20;
-/// Entries of one group on their way at a time; what comes meanwhile waits for the next one, together. A second one
-/// would make both smaller: measured, that costs a fifth of the proposals that a core can carry.
+/// Entries of one group in flight at a time; what comes meanwhile waits for the next one, together. A second one would make both
+/// smaller: measured, that costs a fifth of the proposals that a core can carry.
 pub(crate) const ENTRIES_IN_FLIGHT_MAX: usize = 1;
 
 /// Entries in one message to a follower.
@@ -60,7 +60,7 @@ pub(crate) const CACHED_ENTRIES_MAX: usize = 256;
 /// Bytes of newest entries that one group keeps in memory.
 pub(crate) const CACHED_BYTES_MAX: usize = 2 << 20;
 
-/// Bundles of messages to one peer on their way at a time.
+/// Bundles of messages to one peer in flight at a time.
 pub(crate) const BUNDLES_IN_FLIGHT_MAX: usize = 2;
 /// Messages in one bundle.
 pub(crate) const BUNDLE_MESSAGES_MAX: usize = 256;
@@ -74,7 +74,7 @@ pub(crate) const BUSY_WITHIN: Duration = Duration::from_millis(5);
 pub(crate) const BUSY_NOTICE_DELAY: Duration = Duration::from_millis(4);
 /// How long a busy group's entries gather for a follower that the last commit did not need.
 pub(crate) const SPARE_FOLLOWER_PAUSE: Duration = Duration::from_millis(8);
-/// Pause until a notice that did not arrive goes again.
+/// Backoff before a lost commit notice is resent.
 pub(crate) const NOTICE_AGAIN_AFTER: Duration = Duration::from_millis(400);
 
 /// Bytes of one piece of a snapshot.
@@ -91,9 +91,9 @@ pub(crate) const SNAPSHOT_IDLE_MAX: Duration = Duration::from_secs(60);
 /// Timing and bounds of a host.
 #[derive(Debug, Clone)]
 pub struct HostConfig {
-    /// Seals the log, and snapshots on their way in.
+    /// Encrypts the log and incoming snapshots.
     pub cipher: Cipher,
-    /// Time between two pulses to each peer.
+    /// Interval between heartbeats (pulses) to each peer.
     pub pulse_ms: u64,
     /// Shortest silence of a leader's host after which a voter asks for votes.
     pub silence_ms_min: u64,
@@ -101,11 +101,11 @@ pub struct HostConfig {
     pub silence_ms_max: u64,
     /// Entries of a group after which its machine is flushed, so that the log below can go.
     pub flush_every_entries: u64,
-    /// Bytes of entries after which the same happens.
+    /// Bytes of a group's entries after which its state machine is flushed.
     pub flush_every_bytes: u64,
     /// Flushed entries kept, so that a replica that was away a while needs no snapshot.
     pub keep_entries: u64,
-    /// How long a replica that does not lead puts off what it applies, for those who want to see it behind.
+    /// An artificial apply delay on followers, for observing replication lag.
     pub follower_delay: Duration,
     /// Broken links and disks, for tests and drills.
     #[doc(hidden)]

@@ -1,18 +1,18 @@
-//! When a replica asks for votes. Pure: what is known comes in, what to do goes out.
+//! Decides when a replica starts an election. Pure.
 
 use std::time::Duration;
 
 use crate::host::clock::BootTime;
 use crate::types::VoterId;
 
-/// What a replica knows about who leads its group.
+/// A replica's knowledge of its group's leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Seen {
     /// This replica leads, or has no vote in the group.
     NotMine,
-    /// Nobody leads, since this moment.
+    /// The group has had no leader since this instant.
     Nobody { since: BootTime },
-    /// Another leads that is no voter any more, since this moment: it will not stay.
+    /// The leader has not been a voter since this instant, so it will step down.
     Leaving { since: BootTime },
     /// Another leads.
     Leader {
@@ -24,7 +24,7 @@ pub(crate) enum Seen {
     },
 }
 
-/// What a replica waits for, drawn at random so that not all ask at once.
+/// A replica's election timeouts, randomized so that not all campaign at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Patience {
     /// Silence of the leader's host, or time without a leader.

@@ -1,4 +1,4 @@
-//! Broken links and disks on purpose, for tests and drills.
+//! Network and disk fault injection, for tests and drills.
 
 use std::collections::HashSet;
 use std::io;
@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::types::VoterId;
 
-/// What is broken at one host.
+/// The faults injected into one host.
 #[derive(Debug, Default)]
 pub struct Faults {
     cut: Mutex<HashSet<VoterId>>,

@@ -1,4 +1,4 @@
-//! Who this replica follows, what it promised, and the lease it reads on when it leads. Pure: time comes in.
+//! A replica's current leader, its promise not to vote for another, and its read lease as leader. Pure: the time is an argument.
 //!
 //! Invariants
 //! - While a promise holds, this replica gives its vote to no other leader, itself included.
@@ -77,7 +77,7 @@ impl Guard {
         }
     }
 
-    /// Until when `leader`, which is this replica, may read, and the epoch of that right.
+    /// The end and the epoch of the read lease of `leader`, which is this replica.
     pub(crate) fn lease(&self, leader: LeaderId, now: BootTime) -> Option<(BootTime, u64)> {
         match self.lease {
             Some((holder, until)) if holder == leader && now < until => Some((until, self.epoch)),

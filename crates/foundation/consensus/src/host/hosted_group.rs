@@ -19,10 +19,10 @@ use crate::host::read::ReadPermit;
 use crate::host::types::{GroupId, LogId};
 use crate::types::{Voter, VoterId};
 
-/// Pause between two looks at how far a change of voters is.
+/// Interval for polling the progress of a membership change.
 const CHANGE_PAUSE: Duration = Duration::from_millis(20);
 
-/// How far each replica has got.
+/// Each replica's replication progress.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Progress {
     /// On the leader: the index up to which each voter and learner has the leader's log. Empty elsewhere.
@@ -112,8 +112,8 @@ impl HostedGroup {
         Ok(Submitted(waiting))
     }
 
-    /// A permit for a linearizable read: everything acknowledged before the call is applied in the machine here. What
-    /// is read then counts if the permit is still valid afterwards.
+    /// A permit for a linearizable read: everything acknowledged before the call is applied in the machine here. The read then
+    /// counts if the permit is still valid afterwards.
     ///
     /// # Errors
     /// `NotLeader` when another leads, `Unavailable` when no quorum confirms this leader in time.
@@ -123,7 +123,7 @@ impl HostedGroup {
             .map_err(|_| late(timeout))?
     }
 
-    /// Who leads, as far as this replica knows: not confirmed.
+    /// The leader as this replica knows it, not confirmed by a quorum.
     #[must_use]
     pub fn leadership(&self) -> Leadership {
         self.cell.leadership()
@@ -256,7 +256,7 @@ impl HostedGroup {
         raft.change_membership(wanted.clone(), false)
             .await
             .map_err(write_error)?;
-        // Those of an earlier change that went another way.
+        // Learners left over from an abandoned membership change.
         let learners: BTreeSet<VoterId> = self.cell.nodes().into_keys().collect();
         let learners: BTreeSet<VoterId> = learners.difference(&wanted).copied().collect();
         if !learners.is_empty() {
@@ -291,7 +291,7 @@ impl HostedGroup {
         }
     }
 
-    /// Has the log begin behind its first entry at least: who has nothing is then sent the machine's state.
+    /// Truncates at least the log's first entry, so that an empty replica gets a snapshot.
     async fn cut_beginning(&self) -> Result<(), GroupError> {
         let trigger = self.cell.raft.trigger();
         let stopped = |e: Fatal<VoterId>| GroupError::Unavailable(e.to_string());

@@ -39,10 +39,10 @@ use crate::types::{Voter, VoterId};
 /// Lag within which a learner counts as caught up.
 pub(crate) const CAUGHT_UP_WITHIN: u64 = 64;
 
-/// What a host sent since its start.
+/// Counts of a host's outgoing traffic since its start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Traffic {
-    /// Pulses, which stand for no group.
+    /// Host-level heartbeats, which belong to no group.
     pub pulses: u64,
     /// Calls that carried groups' messages.
     pub bundles: u64,
@@ -389,7 +389,7 @@ impl Host {
         self.poison.wait().await
     }
 
-    /// What this host sent since its start.
+    /// Counts of this host's outgoing traffic since its start.
     #[must_use]
     pub fn traffic(&self) -> Traffic {
         let counters = &self.hub.counters;
@@ -438,7 +438,7 @@ fn open_replica(
     let mark = match (machine.mark().map_err(unavailable)?, birth) {
         (Some(bytes), _) => Mark::from_bytes(&bytes).map_err(unavailable)?,
         (None, Some(birth)) => {
-            // Who is sent this state before the first entry is applied has to be told what it stands for.
+            // Record the applied position now: a snapshot sent before the first entry is applied needs one.
             machine.apply(&[], &birth.to_bytes()).map_err(unavailable)?;
             birth
         }

@@ -80,7 +80,7 @@ impl KeptSnapshots {
     /// Has the machine load what is kept of the group, unless it has that already. Blocks.
     ///
     /// # Errors
-    /// When the bytes are damaged or the machine fails. What is kept stays.
+    /// When the bytes are damaged or the machine fails. The stored snapshot stays.
     pub(crate) fn load(&self, group: GroupId, machine: &dyn DurableMachine) -> io::Result<()> {
         let Some(bytes) = self.mark(group)? else {
             return Ok(());
@@ -108,7 +108,7 @@ impl KeptSnapshots {
         }
     }
 
-    /// Gives up what is kept of the group. Blocks.
+    /// Removes the group's stored snapshot. Blocks.
     pub(crate) fn drop_kept(&self, group: GroupId) -> io::Result<()> {
         // The mark first: bytes without one are removed by the next start.
         for kind in [MARK, BYTES] {

@@ -1,4 +1,4 @@
-//! What a hosted group's commands are applied to.
+//! The state machine interface of a hosted group.
 
 use std::io;
 
@@ -7,7 +7,7 @@ use std::io;
 pub struct Command<'a> {
     /// The term in which its leader appended it.
     pub term: u64,
-    /// What was proposed.
+    /// The proposed command.
     pub bytes: &'a [u8],
 }
 
@@ -20,8 +20,8 @@ pub trait DurableMachine: Send + Sync + 'static {
     /// When the store cannot be read.
     fn mark(&self) -> io::Result<Option<Vec<u8>>>;
 
-    /// Whether there is a state, be it an empty one: false from the moment at which `read_snapshot` takes the old state
-    /// away to its end, also after a crash in between.
+    /// Whether there is a state, be it an empty one: false from the time when `read_snapshot` takes the old state away to its
+    /// end, also after a crash in between.
     fn is_whole(&self) -> bool;
 
     /// Applies commands in order, atomically together with `mark`; one answer per command. Not synced. Called with no

@@ -1,4 +1,4 @@
-//! What hosts say to each other.
+//! The RPC messages between hosts.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ pub(crate) const BUNDLE: &str = "groups.bundle";
 pub(crate) const PIECE: &str = "groups.snapshot-piece";
 pub(crate) const INSTALL: &str = "groups.snapshot-install";
 
-/// "I am here": who, and which start of it.
+/// A host's heartbeat, with its id and incarnation.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct Pulse {
     pub(crate) from: VoterId,
@@ -52,7 +52,7 @@ pub(crate) enum Ask {
 /// The answer to a message.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Answer {
-    /// It was not looked at.
+    /// The message was refused, or not handled in time.
     Refused(String),
     Append(AppendResponse),
     Vote(VoteResponse),

@@ -1,4 +1,4 @@
-//! openraft's network, over the ways to peers.
+//! openraft's network, over the clients for peers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,10 +31,10 @@ type AskError = RPCError<VoterId, Voter, RaftError<VoterId>>;
 const SILENT_WAIT: Duration = Duration::from_millis(APPEND_TIMEOUT_MS - 200);
 /// Shortest and longest pause after an error.
 const BACKOFF_MS: (u64, u64) = (20, 640);
-/// The replicas of a new group start moments apart. Asking again is quicker than a second election.
+/// The replicas of a new group start at slightly different times. Asking again is quicker than a second election.
 const FIRST_VOTE_PAUSES_MS: [u64; 4] = [1, 2, 4, 8];
 
-/// Makes the ways of one group.
+/// Creates one group's clients for its peers.
 pub(crate) struct Network {
     pub(crate) hub: Arc<Hub>,
     pub(crate) group: GroupId,
@@ -44,7 +44,7 @@ pub(crate) struct Network {
     pub(crate) snapshots: Arc<SnapshotSender>,
 }
 
-/// One group's way to one peer.
+/// One group's client for one peer.
 pub(crate) struct Peer {
     hub: Arc<Hub>,
     post: Arc<Post>,
@@ -141,8 +141,8 @@ impl RaftNetwork<Types> for Peer {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<VoterId>, StreamingError<Types, Fatal<VoterId>>> {
-        // What openraft calls a snapshot only says that the machine is flushed. The bytes are written here, from the
-        // machine as it is, which is no older.
+        // openraft's snapshot here only says that the machine is flushed. The bytes are written here, from the machine as it is,
+        // which is no older.
         let sent = tokio::select! {
             sent = self.snapshots.send(self.group, &self.post.peer, vote) => sent,
             closed = cancel => return Err(closed.into()),

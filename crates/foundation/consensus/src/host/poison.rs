@@ -1,4 +1,4 @@
-//! What stops a host for good: storage that failed.
+//! The poison flag, which stops a host permanently after a storage failure.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! What a replica remembers between two looks at its group, to tell when the leader is gone.
+//! The state that a replica keeps between polls of its group, to detect a failed leader.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use crate::types::VoterId;
 /// restarted at the same time does not lead any more, and cannot be elected again if its disk went back in time.
 const GREETING_WAIT: Duration = Duration::from_secs(4);
 
-/// What openraft's metrics say, kept until they change.
+/// The replica's role according to openraft's metrics, cached until they change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Role {
     /// Leads, or may not vote.
@@ -33,7 +33,7 @@ enum Role {
     Follows(VoterId, bool),
 }
 
-/// What a look finds.
+/// The action that a poll of the group calls for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Action {
     Rest,
@@ -43,7 +43,7 @@ pub(crate) enum Action {
     Form,
 }
 
-/// A replica's memory of its leader.
+/// A replica's failure detector for its leader.
 pub(crate) struct LeaderWatch {
     own: VoterId,
     server: watch::Receiver<ServerMetrics>,
@@ -51,7 +51,7 @@ pub(crate) struct LeaderWatch {
     vote: Vote,
     /// When the role or the vote became what it is.
     since: BootTime,
-    /// The start of the leader's host that the leader was heard from.
+    /// The leader, and the incarnation of its host from which it was heard.
     followed: Option<(LeaderId, u64)>,
     /// The vote that this replica started with, until its leader has been heard.
     remembered: Option<Vote>,
@@ -96,7 +96,7 @@ impl LeaderWatch {
         poll
     }
 
-    /// The leader was heard itself, from this start of its host.
+    /// Records a message from the leader itself, with its host's incarnation.
     pub(crate) fn note_followed(&mut self, leader: LeaderId, incarnation: u64) {
         self.followed = Some((leader, incarnation));
         self.remembered = None;
@@ -133,7 +133,7 @@ impl LeaderWatch {
         self.outranked
     }
 
-    /// Looks at the group. `heard` tells when the host of a voter was last heard.
+    /// Polls the group. `heard` tells when the host of a voter was last heard.
     pub(crate) fn poll(
         &mut self,
         now: BootTime,
@@ -148,7 +148,7 @@ impl LeaderWatch {
         }
         let seen = self.seen(now, heard);
         if matches!(seen, Seen::Leader { gone: None, .. }) && self.quick_tries > 0 {
-            // The pace of those who look for a leader would depose this one.
+            // Stop the quick election retries, which would depose this leader.
             self.quick_tries = 0;
             self.draw_patience();
         }
@@ -226,7 +226,7 @@ impl LeaderWatch {
         }
     }
 
-    /// Another patience for each try: replicas that asked at the same time do not again.
+    /// Draws new election timeouts for each attempt, so that replicas that collided do not collide again.
     fn draw_patience(&mut self) {
         self.outranked = false;
         let mut random = rand::rng();

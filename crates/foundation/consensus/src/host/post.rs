@@ -1,4 +1,4 @@
-//! The way to one peer: bundles of messages from all groups, and when the peer was last heard.
+//! The RPC client for one peer: bundles of messages from all groups, and when the peer was last heard.
 //!
 //! A few bundles are on their way at a time; what comes meanwhile goes into the next ones. That a group committed
 //! something is told at once, unless entries of the group are about to go and tell it.
@@ -29,7 +29,7 @@ use crate::types::{ON_ITS_WAY, Voter, VoterId};
 /// Longest wait for the answer to a pulse.
 const PULSE_TIMEOUT: Duration = Duration::from_millis(1_000);
 
-/// What a host sent since its start.
+/// Counts of a host's outgoing traffic since its start.
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
     pub(crate) pulses: AtomicU64,
@@ -37,18 +37,18 @@ pub(crate) struct Counters {
     pub(crate) messages: AtomicU64,
 }
 
-/// When a peer was heard, and which start of it.
+/// When a peer was last heard from, and its incarnation.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Heard {
     pub(crate) at: BootTime,
     pub(crate) incarnation: Option<u64>,
-    /// When this start of it was first heard.
+    /// When this incarnation was first heard from.
     pub(crate) started: BootTime,
     /// When its process was seen to have ended; none once it is heard again.
     pub(crate) ended: Option<BootTime>,
 }
 
-/// What all ways of a host share.
+/// The state that all of a host's peer clients share.
 pub(crate) struct Hub {
     pub(crate) own: Voter,
     pub(crate) pulse: Pulse,
@@ -86,7 +86,7 @@ impl Hub {
         }
     }
 
-    /// The way to a voter; made when there is none, or when its address changed.
+    /// The client for a voter; made when there is none, or when its address changed.
     pub(crate) fn post(self: &Arc<Self>, voter: &Voter) -> Arc<Post> {
         let mut posts = self.posts.lock().expect("no holder panics");
         let kept = posts.get(&voter.id()).filter(|post| post.peer == *voter);
@@ -114,7 +114,7 @@ impl Hub {
         posts.values().cloned().collect()
     }
 
-    /// Gives up ways to voters that share no group any more.
+    /// Drops the clients for voters that share no group any more.
     pub(crate) fn keep_only(&self, wanted: impl Fn(VoterId) -> bool) {
         let mut posts = self.posts.lock().expect("no holder panics");
         posts.retain(|id, _| wanted(*id));
@@ -126,7 +126,7 @@ impl Hub {
         !self.faults.is_cut(peer) && !self.poison.is_set() && !self.way.is_muted()
     }
 
-    /// Notes that a peer was heard; whether it is another start of it than before.
+    /// Records a peer's heartbeat. True if the peer has a new incarnation.
     pub(crate) fn note_heard(&self, pulse: Pulse) -> bool {
         self.known(pulse.from)
             .is_some_and(|post| post.note_heard(pulse.incarnation))
@@ -140,11 +140,11 @@ struct Outgoing {
     waiting: Waiting,
 }
 
-/// What an answer is for.
+/// The recipient of a message's response.
 enum Waiting {
-    /// Somebody waits for it.
+    /// A caller waits for the response.
     Asker(oneshot::Sender<Result<Answer, CallError>>),
-    /// Nobody does: it is a notice, which goes again if it did not arrive.
+    /// A commit notice, which has no waiter and is resent if it is lost.
     Notice(Box<AppendRequest>),
 }
 
@@ -160,7 +160,7 @@ struct Queue {
     lanes: usize,
 }
 
-/// The way to one peer.
+/// The RPC client for one peer.
 pub(crate) struct Post {
     hub: Weak<Hub>,
     pub(crate) peer: Voter,
@@ -305,7 +305,7 @@ impl Post {
         let mut answers = Vec::with_capacity(taken.len());
         let mut asks = Vec::with_capacity(taken.len());
         for outgoing in taken {
-            // Who gave up waiting does not want it sent any more.
+            // Skip a message whose caller has stopped waiting.
             let wanted = match &outgoing.waiting {
                 Waiting::Asker(asker) => !asker.is_closed(),
                 Waiting::Notice(_) => true,
@@ -464,7 +464,7 @@ fn take_bundle(queue: &mut Queue) -> Vec<Outgoing> {
     if taken.is_empty() && !queue.sends_notices {
         return taken;
     }
-    // The rest of the wait for company is spared when something goes anyway.
+    // Delayed notices need not wait any longer when a bundle is sent anyway.
     while taken.len() < BUNDLE_MESSAGES_MAX
         && let Some((group, append)) = queue.notices.pop_first()
     {

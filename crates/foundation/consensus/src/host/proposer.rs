@@ -1,4 +1,4 @@
-//! Proposals of one group on their way into its log: what waits shares an entry.
+//! Batches a group's waiting proposals into one log entry.
 //!
 //! Openraft writes a leader's entries one by one, each with its own sync. While one is on its way the commands that
 //! come wait, and go together: the more there are, the fewer syncs each one costs.
@@ -48,7 +48,7 @@ pub(crate) async fn run(cell: Weak<Cell>, mut proposals: mpsc::Receiver<Proposal
     }
 }
 
-/// What waits, up to the bounds of an entry, and the proposal that did not fit any more.
+/// Collects waiting proposals up to an entry's limits. Also returns the first one that did not fit.
 fn gather(
     first: Proposal,
     proposals: &mut mpsc::Receiver<Proposal>,
@@ -71,7 +71,7 @@ async fn submit(cell: &Arc<Cell>, batch: Vec<Proposal>, place: OwnedSemaphorePer
     let mut commands = Vec::with_capacity(batch.len());
     let mut waiting = Vec::with_capacity(batch.len());
     for proposal in batch {
-        // Who gave up before it was written is spared the command.
+        // Skip a command whose caller has already given up.
         if !proposal.answer.is_closed() {
             commands.push(proposal.command);
             waiting.push(proposal.answer);
@@ -102,7 +102,7 @@ async fn answer(
     let error = match written {
         Ok(Ok(response)) => {
             for (waiting, answer) in waiting.into_iter().zip(response.data.0) {
-                // Its time may have run out.
+                // The caller may have timed out.
                 let _ = waiting.send(Ok(answer));
             }
             return;
@@ -119,7 +119,7 @@ async fn answer(
 
 fn refuse(waiting: Vec<Waiting>, e: &GroupError) {
     for waiting in waiting {
-        // Its time may have run out.
+        // The caller may have timed out.
         let _ = waiting.send(Err(e.clone()));
     }
 }

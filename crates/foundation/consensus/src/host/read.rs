@@ -23,7 +23,7 @@ use crate::types::VoterId;
 /// Pause after a round that no quorum answered.
 const ROUND_PAUSE: Duration = Duration::from_millis(25);
 
-/// The right to read a leader's machine. What was read counts only if the permit is still valid afterwards.
+/// A permit to read a leader's state machine. The result counts only if the permit is still valid afterwards.
 #[derive(Clone)]
 pub struct ReadPermit {
     cell: Arc<Cell>,

@@ -1,4 +1,4 @@
-//! A machine's whole state on its way to a replica that the log does not reach any more.
+//! Sends a snapshot to a replica that is behind the start of the log.
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -47,7 +47,7 @@ impl SnapshotSender {
         let _place = self.places.acquire().await.map_err(|e| e.to_string())?;
         let hub = self.hub.upgrade().ok_or("the host is stopping")?;
         let cell = hub.registry.get(group).ok_or("the group is stopped")?;
-        // What the peer will have must stay within the log's reach.
+        // Keep the log that follows the snapshot, so that the peer can catch up.
         let _kept = cell.keep_log();
         let transfer = rand::random();
         let folder = self.folder.clone();

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_cipher::{Cipher, DecryptingReader, EncryptingWriter};
 
-/// A sealed stream follows it. Older releases wrote the snapshot as it is.
+/// The magic that precedes an encrypted stream. Older releases wrote snapshots unencrypted.
 const MAGIC: &[u8] = b"quorate-sealed-snapshot 1\n";
 
 /// Reads the snapshot in a file.
@@ -27,7 +27,7 @@ pub(crate) struct SnapshotFile {
 }
 
 impl SnapshotFile {
-    /// An empty file of this name, and the way to write it.
+    /// Creates an empty file of this name, and returns it with its writer.
     pub(crate) fn create(
         path: &Path,
         cipher: &Cipher,

@@ -1,4 +1,4 @@
-//! What a host does beside its groups' own work: pulses, elections, flushes, and giving up what is not needed any more.
+//! A host's background tasks: heartbeats, elections, flushes and cleanup.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,17 +21,17 @@ use crate::types::{Voter, VoterId};
 
 /// Time without an append after which a group's cached entries are given up.
 const COOL_AFTER: Duration = Duration::from_secs(5);
-/// How often such groups, left peers and given up transfers are looked for.
+/// Interval of the cleanup of idle groups' caches, former peers and abandoned transfers.
 const SWEEP_EVERY: Duration = Duration::from_secs(5);
 
-/// While all is well, a host skips one look for every so many groups.
+/// While all is well, a host skips one poll for every so many groups.
 const GROUPS_PER_SKIP: usize = 16;
 const SKIPS_MAX: usize = 20;
 /// A peer is well if it was heard within the first time, and has not restarted within the second.
 const HEARD_WITHIN: Duration = Duration::from_millis(500);
 const RUNS_FOR: Duration = Duration::from_secs(5);
 
-/// Tells each peer that this host is there.
+/// Sends heartbeats to each peer.
 pub(super) async fn pulse(hub: Arc<Hub>, every_ms: u64) {
     let mut ticks = tokio::time::interval(Duration::from_millis(every_ms));
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -48,7 +48,7 @@ pub(super) async fn pulse(hub: Arc<Hub>, every_ms: u64) {
     }
 }
 
-/// Looks for groups whose leader is gone.
+/// Polls for groups whose leader is gone.
 pub(super) async fn poll(hub: Arc<Hub>, poison: Arc<Poison>) {
     let mut ticks = tokio::time::interval(POLL_EVERY);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -103,7 +103,7 @@ pub(super) async fn poll(hub: Arc<Hub>, poison: Arc<Poison>) {
     }
 }
 
-/// Gives up what is not needed any more.
+/// Periodically frees idle caches, unused peer clients and abandoned transfers.
 pub(super) async fn sweep(hub: Arc<Hub>, incoming: Incoming) {
     let mut ticks = tokio::time::interval(SWEEP_EVERY);
     loop {

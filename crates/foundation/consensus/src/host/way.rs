@@ -13,13 +13,13 @@ use crate::types::Voter;
 /// An answer on its way through a simulated network.
 pub type Carried = Pin<Box<dyn Future<Output = Result<Vec<u8>, CallError>> + Send>>;
 
-/// A simulated network. What it carries is answered by `Host::receive` on the other side.
+/// A simulated network. Its requests are handled by `Host::receive` on the other side.
 pub trait Network: Send + Sync {
     /// Takes a question to `to`; the answer may come late or never.
     fn carry(&self, to: &Voter, method: &'static str, question: Vec<u8>) -> Carried;
 }
 
-/// The way that a host's calls take.
+/// The transport of a host's RPCs.
 pub(crate) enum Way {
     Caller(Arc<Caller>),
     Simulated(Arc<dyn Network>),

@@ -1,4 +1,4 @@
-//! Asks the other voters whether this one has forgotten, and has the group take it out and in again.
+//! Asks the other voters whether this one has lost its log, and if so has the group remove and re-add it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -18,11 +18,11 @@ use crate::types::{Raft, StorageError, Voter, VoterId};
 
 /// Pause before the others are asked again.
 const PAUSE: Duration = Duration::from_millis(100);
-/// How long one of them may take to answer what it knows.
+/// Timeout for another voter's response.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a change of membership may take: a voter that is taken in gets the whole state first.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
-/// The others are told about in the log when waiting takes longer than this many rounds.
+/// Rounds of waiting after which the other voters' answers are logged.
 const WARN_AFTER_ROUNDS: u32 = 50;
 
 const RECOGNIZE: &str = "raft.recognize";
@@ -36,7 +36,7 @@ struct Question {
     birth: Birth,
 }
 
-/// What became of a change of membership.
+/// The outcome of a membership change.
 #[derive(Debug, Serialize, Deserialize)]
 enum Change {
     Made,
@@ -44,7 +44,7 @@ enum Change {
     NotHere(String),
 }
 
-/// The memory of one voter, and what it does about it.
+/// Decides whether a voter may take part, and readmits one that has lost its log.
 #[derive(Clone)]
 pub(crate) struct Admission {
     /// None once the voter is shut down: answers that are still on their way must not keep its log open.
@@ -243,7 +243,7 @@ fn closed() -> StorageError {
     crate::log::failed(ErrorSubject::Store, ErrorVerb::Write, &why)
 }
 
-/// Only a voter itself may say that it has forgotten.
+/// Only a voter itself may say that it has lost its log.
 fn known(who: &Requester, question: &Question) -> Result<(), String> {
     let node = &question.voter.node;
     who.is_node(node)

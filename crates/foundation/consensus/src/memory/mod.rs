@@ -1,4 +1,4 @@
-//! What a voter remembers of its group, and what happens when it has forgotten.
+//! Detects that a voter has lost its log, and readmits it safely.
 //!
 //! A voter that lost its log has forgotten its votes and the entries that it acknowledged. If it votes again with an empty
 //! log, it can make a majority with a voter that was away, and what both never heard of is gone. So a voter with an empty log

@@ -1,4 +1,4 @@
-//! What a voter keeps about its own memory, and the decisions over it. Pure.
+//! A voter's record of its log's identity, and the decisions based on it. Pure.
 //!
 //! Each log has a **birth**, a random number that is made with its folder: a voter that lost its log has another one after.
 //!
@@ -24,7 +24,7 @@ pub(crate) enum Standing {
     Unsure,
     /// It formed the group, with the others' logs of these births.
     Founder(BTreeMap<VoterId, Birth>),
-    /// It had forgotten, and the group has removed it: it comes back as a new voter.
+    /// It had lost its log, and the group has removed it: it comes back as a new voter.
     Removed,
     /// It is a voter of a group that was formed before it got its log, or before births were kept.
     Member,
@@ -46,14 +46,14 @@ pub(crate) enum Recognition {
     Another,
 }
 
-/// What the answers of all others mean to a voter that is unsure.
+/// The conclusion that a voter with an empty log draws from all others' answers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// Not all have answered.
     Wait,
     /// There was never another log of this voter: it forms the group with the others.
     Founder(BTreeMap<VoterId, Birth>),
-    /// This voter has forgotten.
+    /// This voter has lost an earlier log.
     Forgot,
 }
 
@@ -73,7 +73,7 @@ impl Memory {
         self.standing != Standing::Unsure
     }
 
-    /// What this voter knows about the log of `voter` that has this birth.
+    /// Whether this voter knows of a log of `voter` other than the one with this birth id.
     pub(crate) fn recognize(&self, voter: VoterId, birth: Birth) -> Recognition {
         match &self.standing {
             Standing::Unsure => Recognition::NoOther(self.birth),
@@ -161,7 +161,7 @@ mod tests {
     struct World {
         random: StdRng,
         voters: BTreeMap<VoterId, Memory>,
-        /// What each was answered since it last started.
+        /// The answers that each voter got since its last start.
         heard: BTreeMap<VoterId, BTreeMap<VoterId, Option<Recognition>>>,
         /// Logs that took part at the same time: together they may have acknowledged anything.
         together: BTreeSet<((VoterId, Birth), (VoterId, Birth))>,

@@ -56,7 +56,7 @@ async fn a_born_replica_goes_on_after_a_crash() {
     trio.write("early=1").await;
     trio.crash(&mut world, 1).await;
     world.start_host(1).await;
-    // What was not flushed is gone; the state that it was born with is flushed.
+    // Unflushed writes are lost, but the initial state is flushed.
     start_born(&mut trio, &world, 1).await;
     trio.write("late=1").await;
     trio.until_applied(1, "late", "1").await;

@@ -49,7 +49,7 @@ async fn a_replica_that_was_away_past_the_purge_gets_a_snapshot() {
     assert_eq!(state.values, trio.machines[leader].state().values);
     assert!(state.applies.values().all(|times| *times == 1));
 
-    // What came by snapshot is there after a crash, and goes on from its mark.
+    // State from a snapshot survives a crash, and applying resumes from its position.
     trio.crash(&mut world, 2).await;
     trio.write("later=1").await;
     trio.restart(&mut world, 2).await;

@@ -34,7 +34,7 @@ pub(crate) struct State {
     pub(crate) torn: bool,
 }
 
-/// A map: commands are `key=value`, answers the earlier value. What was not flushed is gone after `crash`.
+/// A map: commands are `key=value`, answers the earlier value. Unflushed writes are lost after `crash`.
 #[derive(Default)]
 pub(crate) struct Map {
     state: Mutex<State>,
@@ -226,7 +226,7 @@ impl World {
             .build()
             .unwrap();
         let started = runtime.spawn(async move {
-            // Tasks of the host before, which are ending, may hold its log a moment longer.
+            // The previous host's tasks may briefly hold its log while they end.
             let host = eventually("the log is free", || async {
                 let opened = Host::open(own.clone(), &folder, config.clone(), caller.clone());
                 opened.await.ok()

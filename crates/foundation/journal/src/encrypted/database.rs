@@ -48,7 +48,7 @@ pub(super) struct Inner {
 }
 
 impl Database {
-    /// As [`crate::Database::open`]. A folder that another key seals is refused, and stays unchanged.
+    /// As [`crate::Database::open`]. A folder encrypted with another key is refused, and stays unchanged.
     pub fn open(
         folder: &Path,
         cipher: &Cipher,
@@ -82,7 +82,7 @@ impl Database {
         })
     }
 
-    /// Begins changes that take effect together.
+    /// Begins an atomic write batch.
     #[must_use]
     pub fn batch(&self) -> Batch {
         Batch {
@@ -103,7 +103,7 @@ impl Database {
     }
 }
 
-/// Changes that take effect together.
+/// An atomic write batch.
 pub struct Batch {
     raw: OwnedWriteBatch,
     row_cipher: Arc<RowCipher>,
@@ -141,7 +141,7 @@ impl Batch {
     }
 }
 
-/// The rows of one moment.
+/// A consistent snapshot of the rows.
 pub struct Snapshot(fjall::Snapshot);
 
 impl Snapshot {

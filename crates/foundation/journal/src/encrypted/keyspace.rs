@@ -15,13 +15,13 @@ pub struct Keyspace {
 }
 
 impl Keyspace {
-    /// The keyspace below, for flushes, compactions and ingestion. Its values are those of [`Keyspace::seal`].
+    /// The keyspace below, for flushes, compactions and ingestion. Its values are those of [`Keyspace::encrypt`].
     #[must_use]
     pub fn raw(&self) -> &fjall::Keyspace {
         &self.raw
     }
 
-    /// A value as it is stored.
+    /// Encrypts a value for storage.
     #[must_use]
     pub fn encrypt(&self, key: &[u8], value: &[u8]) -> Vec<u8> {
         self.row_cipher.cipher.encrypt(key, value)
@@ -75,7 +75,7 @@ impl Keyspace {
     }
 }
 
-/// A row whose value is opened only on demand.
+/// A row whose value is decrypted only on demand.
 pub struct Guard<'a> {
     raw: fjall::Guard,
     row_cipher: &'a RowCipher,
@@ -92,7 +92,7 @@ impl Guard<'_> {
         Ok(self.into_inner()?.1)
     }
 
-    /// Both.
+    /// The key and the decrypted value.
     pub fn into_inner(self) -> fjall::Result<(UserKey, Vec<u8>)> {
         let (key, stored) = self.raw.into_inner()?;
         let value = self.row_cipher.open(&key, &stored)?;

@@ -1,4 +1,4 @@
-//! Seals the values that an older release wrote, while the database is in use. It may be interrupted at any point.
+//! Encrypts the values that an older release wrote, while the database is in use. It may be interrupted at any point.
 
 use std::ops::Bound;
 use std::path::Path;
@@ -14,7 +14,7 @@ use super::database::Inner;
 const STEP_ROWS_MAX: usize = 256;
 const STEP_BYTES_MAX: usize = 1 << 20;
 
-/// Their owners lie several layers below the node, which runs the migrations.
+/// The databases with unfinished migrations. Their owners lie several layers below the node, which runs the migrations.
 static UNFINISHED: Mutex<Vec<Weak<Inner>>> = Mutex::new(Vec::new());
 
 pub(super) fn register(database: &Arc<Inner>) {
@@ -26,11 +26,11 @@ pub(super) fn register(database: &Arc<Inner>) {
     }
 }
 
-/// An open database that may hold unsealed values.
+/// An open database that may hold unencrypted values.
 pub struct OldValues(Arc<Inner>);
 
 impl OldValues {
-    /// Those of this process that lie below a folder.
+    /// This process's databases below a folder that may hold unencrypted values.
     pub fn below(folder: &Path) -> Vec<OldValues> {
         let all = UNFINISHED.lock().unwrap_or_else(PoisonError::into_inner);
         all.iter()
@@ -40,7 +40,7 @@ impl OldValues {
             .collect()
     }
 
-    /// Seals them, and removes the files that held them. Blocks, and rests half of the time.
+    /// Encrypts the old values, and removes the files that held them. Blocks, and sleeps half of the time.
     pub fn encrypt(&self) -> fjall::Result<()> {
         let Inner {
             db,
@@ -52,7 +52,7 @@ impl OldValues {
             let mut after = Bound::Unbounded;
             loop {
                 let begun = Instant::now();
-                // At each step: sealed values do not compress, so nobody knows beforehand how much the files will grow.
+                // At each step: encrypted values do not compress, so nobody knows beforehand how much the files will grow.
                 db.check_space(folder, 1)?;
                 let Some(last) = self.step(&rows, after)? else {
                     break;

@@ -1,8 +1,9 @@
-//! Databases whose values are sealed. The types stand in for fjall's of the same names. Keys stay readable: fjall sorts by them.
+//! Databases whose values are encrypted. The types stand in for fjall's of the same names. Keys stay readable: fjall sorts by
+//! them.
 //!
 //! Invariants
-//! - Every value is written sealed, with its key as the context.
-//! - A value that does not open is one of an older release until [`OldValues::seal`] has ended. Afterwards it is damage.
+//! - Every value is written encrypted, with its key as associated data.
+//! - A value that does not decrypt is one of an older release until [`OldValues::encrypt`] has ended. Afterwards it is damage.
 
 #![expect(
     clippy::missing_errors_doc,

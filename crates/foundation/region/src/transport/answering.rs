@@ -1,4 +1,4 @@
-//! The answering side of one connection: which calls are under way.
+//! The server side of one RPC connection, which tracks its in-flight calls.
 
 use std::collections::HashMap;
 use std::io;
@@ -16,7 +16,7 @@ use super::server::{Handling, Requester, Router};
 /// Calls of one connection that are under way at a time.
 const CALLS_MAX: usize = 4_096;
 
-/// What the calls of a connection share.
+/// The state that a connection's calls share.
 #[derive(Default)]
 struct Calls {
     outbox: Outbox,
@@ -45,8 +45,8 @@ impl Calls {
     }
 }
 
-/// Answers the calls of one connection. What can be answered at once is; what has to wait gets a task of its own. When
-/// this is dropped they end.
+/// Serves the RPCs of one connection. A handler runs inline until it must wait, and then gets its own task. Dropping this aborts
+/// the tasks.
 pub(super) struct Answering {
     router: Arc<Router>,
     requester: Requester,
@@ -110,7 +110,7 @@ impl Answering {
     }
 }
 
-/// Works on an answer until it has to wait for something. Nothing wakes it here: who waits for it looks again first.
+/// Polls a handler once, without a real waker. The task that takes it over polls it again first.
 fn begin(handling: &mut Handling) -> std::thread::Result<Poll<Result<Vec<u8>, String>>> {
     let mut context = Context::from_waker(Waker::noop());
     catch_unwind(AssertUnwindSafe(|| handling.as_mut().poll(&mut context)))

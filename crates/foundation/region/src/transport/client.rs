@@ -1,4 +1,4 @@
-//! The calling side: one connection to each node, kept and made again when it broke.
+//! The RPC client: one cached connection to each node, reopened when it breaks.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -35,38 +35,38 @@ const REPLACED: &str = "its certificate does not count any more: another host ha
 /// Why a call has no answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
-    /// No connection: the question did not arrive.
+    /// No connection: the request did not arrive.
     #[error("{node} cannot be reached: {why}")]
     Unreachable {
-        /// Who was called.
+        /// The node that was called.
         node: NodeId,
-        /// What the network said.
+        /// The network error.
         why: String,
     },
-    /// The connection broke or time ran out: the question may or may not have been acted on.
+    /// The connection broke or time ran out: the request may or may not have been acted on.
     #[error("{node} did not answer: {why}")]
     NoAnswer {
-        /// Who was called.
+        /// The node that was called.
         node: NodeId,
-        /// What happened.
+        /// The cause of the failure.
         why: String,
     },
-    /// The other side answered that it will not.
+    /// The server rejected the request.
     #[error("{node} refused: {why}")]
     Refused {
-        /// Who was called.
+        /// The node that was called.
         node: NodeId,
         /// Its reason.
         why: String,
     },
 }
 
-/// Calls nodes of the region. Share it: connections are kept in it.
+/// The RPC client for the region's nodes. Share it, because it caches connections.
 pub struct Caller {
     tls: TlsConnector,
     peers: Mutex<HashMap<SocketAddr, Arc<Peer>>>,
     directory: KnownDirectory,
-    /// Told once that the region refuses this process.
+    /// Logs only once that the region refuses this process.
     refused: Once,
     is_muted: Arc<AtomicBool>,
 }
@@ -119,7 +119,7 @@ impl Caller {
         self.is_muted.load(Ordering::Relaxed)
     }
 
-    /// What this caller knows of nodes that have moved, and of certificates that do not count any more.
+    /// This client's directory of moved nodes and revoked certificates.
     #[must_use]
     pub fn directory(&self) -> &KnownDirectory {
         &self.directory

@@ -1,7 +1,7 @@
 //! Sends and receives frames on one connection.
 //!
-//! What is to be sent gathers in the outbox while the last bytes are written: calls under way at the same time share
-//! system calls and TLS records.
+//! Outgoing frames gather in the outbox while the last bytes are written: calls under way at the same time share system calls and
+//! TLS records.
 
 use std::io;
 use std::sync::Mutex;
@@ -18,9 +18,9 @@ use super::frame::{self, Frame, Kind};
 
 /// Bytes that may wait to be sent on a connection.
 const WAITING_BYTES_MAX: usize = 2 * MESSAGE_BYTES_MAX;
-/// Room that a buffer keeps when it is empty.
+/// The capacity that an empty buffer keeps.
 const KEPT_BYTES_MAX: usize = 256 << 10;
-/// Room for what is read at once.
+/// The read buffer size.
 const READ_BYTES: usize = 64 << 10;
 /// How long sent bytes may stay unconfirmed before the connection counts as broken: a host that was cut off and comes
 /// back is then found by a new connection, and not by the old one's ever longer retransmission timer.
@@ -41,7 +41,7 @@ struct Waiting {
     ended: bool,
 }
 
-/// What waits to be sent.
+/// The queue of outgoing frames.
 #[derive(Default)]
 pub(super) struct Outbox {
     waiting: Mutex<Waiting>,
@@ -69,7 +69,7 @@ impl Outbox {
         Ok(())
     }
 
-    /// Takes nothing any more.
+    /// Closes the queue to further frames.
     pub(super) fn end(&self) {
         let mut waiting = self.waiting.lock().expect("no holder panics");
         waiting.ended = true;

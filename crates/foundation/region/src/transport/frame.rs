@@ -1,4 +1,4 @@
-//! The bytes on a connection: frames of questions and answers, of many calls in any order. Pure.
+//! The bytes on a connection: frames of requests and responses, of many calls in any order. Pure.
 //!
 //! ```text
 //!  length: u32 LE | call: u64 LE | kind: u8 | body          length counts what follows it
@@ -14,19 +14,19 @@ use super::MESSAGE_BYTES_MAX;
 
 /// The call's number and the frame's kind.
 const HEAD_BYTES: usize = 9;
-/// Room for a method's name beside the largest question.
+/// Maximum frame length: the largest request, plus the header and a method name.
 const LENGTH_MAX: usize = HEAD_BYTES + 256 + MESSAGE_BYTES_MAX;
 
-/// What a frame is.
+/// The kind of a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// A question, by who calls.
+    /// A request from the client.
     Ask,
-    /// The answer.
+    /// A successful response.
     Answer,
-    /// That it will not be done.
+    /// The server rejects the request.
     Refusal,
-    /// By who calls: the answer is not waited for any more. By who answers: there will be none.
+    /// From the client: the call is cancelled. From the server: no response will come.
     GivenUp,
 }
 
@@ -110,13 +110,13 @@ pub(super) fn take(incoming: &mut BytesMut) -> Result<Option<Frame>, FrameError>
     }))
 }
 
-/// A method's name as the parts of a question's frame.
+/// A method's name as the parts of a request's frame.
 pub(super) fn method_head(method: &'static str) -> ([u8; 1], &'static [u8]) {
     let length = u8::try_from(method.len()).expect("method names are short");
     ([length], method.as_bytes())
 }
 
-/// A question's method and what is asked.
+/// Splits a request into its method name and payload.
 pub(super) fn split_question(mut body: Bytes) -> Result<(Bytes, Bytes), FrameError> {
     let length = body.try_get_u8().map_err(|_| FrameError::Method)?;
     if body.len() < usize::from(length) {

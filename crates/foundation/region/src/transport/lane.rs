@@ -50,10 +50,10 @@ impl Lane {
         }
     }
 
-    /// Sends a question. A late answer to an earlier one will be skipped.
+    /// Sends a request. A late answer to an earlier one will be skipped.
     ///
     /// # Errors
-    /// When the lane is broken. The question may have arrived.
+    /// When the lane is broken. The request may have arrived.
     pub fn ask(&mut self, method: &'static str, question: &impl Serialize) -> io::Result<()> {
         if !(self.is_allowed)() {
             return Err(io::Error::other(
@@ -67,7 +67,7 @@ impl Lane {
             .send(self.call, Kind::Ask, &[&length, method, &question])
     }
 
-    /// The answer to the last question, or `None` if it has not come by `deadline`.
+    /// The answer to the last request, or `None` if it has not come by `deadline`.
     ///
     /// # Errors
     /// When the lane is broken, or the other side refuses.

@@ -14,7 +14,7 @@ use super::MESSAGE_BYTES_MAX;
 use super::duplex::{self, NotSent, Outbox};
 use super::frame::{Frame, Kind, method_head};
 
-/// Why a question has no answer. Only after `Lost` it may have arrived.
+/// Why a request has no response. Only after `Lost` may it have arrived.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum AskError {
     #[error("the connection had ended")]
@@ -29,7 +29,7 @@ pub(super) enum AskError {
     Refused(String),
 }
 
-/// What the other side says: its answer, or why it will not.
+/// The server's response, or the call's error.
 type Said = Result<Bytes, AskError>;
 
 /// A connection to a node.
@@ -77,7 +77,7 @@ impl Link {
         self.outbox.has_ended()
     }
 
-    /// Asks and waits for what the other side says. Who stops waiting tells it so.
+    /// Sends a request and waits for the response. Dropping the future cancels the call at the server.
     pub(super) async fn ask(&self, method: &'static str, question: &[u8]) -> Said {
         if question.len() > MESSAGE_BYTES_MAX {
             return Err(AskError::TooLarge);
@@ -115,7 +115,7 @@ impl Link {
             Kind::GivenUp => Err(AskError::Lost),
             Kind::Ask => return Err(io::Error::other("a question where only answers come")),
         };
-        // Who gave up waiting has taken the call out.
+        // A caller that gave up has already removed its entry.
         if let Some(say) = self.waiting().remove(&frame.call) {
             let _ = say.send(said);
         }
@@ -123,7 +123,7 @@ impl Link {
     }
 }
 
-/// Tells all who wait, when the connection has ended.
+/// A guard that fails all waiting calls when the connection ends.
 struct Ending(Arc<Link>);
 
 impl Drop for Ending {
@@ -141,7 +141,7 @@ struct Asking<'a> {
 }
 
 impl Asking<'_> {
-    /// Takes the call out without a word.
+    /// Removes the call without sending a cancellation.
     fn forget(&self) {
         self.link.waiting().remove(&self.call);
     }
@@ -150,7 +150,7 @@ impl Asking<'_> {
 impl Drop for Asking<'_> {
     fn drop(&mut self) {
         if self.link.waiting().remove(&self.call).is_some() {
-            // A connection that has ended, or is full, needs no such word.
+            // A connection that has ended, or is full, needs no cancellation.
             let _ = self.link.outbox.put(self.call, Kind::GivenUp, &[]);
         }
     }

@@ -1,8 +1,8 @@
-//! Calls between the processes of a region: frames of many calls on one connection, over mutual TLS, or a Unix socket where
-//! both are on one host, or a pipe in memory where both are one process.
+//! RPCs between the processes of a region: frames of many calls on one connection, over mutual TLS, or a Unix socket where both
+//! are on one host, or a pipe in memory where both are one process.
 //!
-//! A method has a name, its question and answer are postcard. Both sides prove with a certificate of the
-//! region's CA that they belong to it; without one a connection ends in the handshake.
+//! A method has a name, its request and response are postcard. Both sides prove with a certificate of the region's CA that they
+//! belong to it; without one a connection ends in the handshake.
 //!
 //! Must not know what any method means.
 
@@ -21,5 +21,5 @@ pub use client::{CallError, Caller};
 pub use lane::Lane;
 pub use server::{Requester, Router, RpcServer};
 
-/// Largest question or answer. Raft snapshots go in smaller pieces.
+/// Largest request or response. Raft snapshots go in smaller pieces.
 pub const MESSAGE_BYTES_MAX: usize = 64 << 20;

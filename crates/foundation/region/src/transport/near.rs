@@ -1,12 +1,12 @@
-//! The shorter way between processes of one host.
+//! The local transport between processes of one host.
 //!
-//! A caller proves itself over TLS, and hears there of a Unix socket and of a word that opens it once. From then on its calls go
+//! A caller authenticates over TLS, and receives the name of a Unix socket and a one-time token for it. From then on its calls go
 //! through that socket: nobody on the way could read or change them, and they cost half of the processors' time. The socket has a
 //! name in the kernel's network namespace and no file. So a process on another host, also one that came here through a forwarded
 //! port, does not find it, and stays with TLS; so does one whose other side is of an earlier version.
 //!
-//! A caller within the answering process, such as the gateway of `quorate host`, says the same word through a pipe in memory. Its
-//! calls need no system call.
+//! A caller within the answering process, such as the gateway of `quorate host`, sends the same token through a pipe in memory.
+//! Its calls need no system call.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;
@@ -22,24 +22,24 @@ use tokio::time::{Instant, timeout};
 use super::link::{Connected, Link};
 use super::server::Requester;
 
-/// What a caller asks to hear of the socket.
+/// The RPC method that returns the Unix socket and its token.
 pub(super) const METHOD: &str = "region/near";
-/// The same for a lane.
+/// The RPC method that returns the Unix socket and token for a lane.
 pub(super) const LANE_METHOD: &str = "region/near-lane";
 /// Bytes that a pipe holds in each direction.
 const PIPE_BYTES: usize = 256 << 10;
-/// How long each side waits for the other's word.
+/// How long each side waits for the other's token.
 const WORD_TIMEOUT: Duration = Duration::from_secs(1);
-/// Words that may wait to be said.
+/// Maximum outstanding one-time tokens.
 const WORDS_MAX: usize = 1_024;
 
 type Word = [u8; 32];
 
-/// The doors of this process by name, with the queue from which each accepts pipes.
+/// The local listeners of this process by name, with the queue from which each accepts pipes.
 static OWN_DOORS: Mutex<BTreeMap<Word, mpsc::UnboundedSender<DuplexStream>>> =
     Mutex::new(BTreeMap::new());
 
-/// Where the socket is, what opens it, and how the caller knows that it is the right one.
+/// The Unix socket's name, the caller's one-time token, and the value that authenticates the server.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Way {
     name: Word,
@@ -53,7 +53,7 @@ impl Way {
             .await
     }
 
-    /// A pipe to the door, if that is in this process.
+    /// An in-memory pipe to the listener, if that is in this process.
     fn pipe(&self) -> Option<DuplexStream> {
         let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
         let doors = OWN_DOORS.lock().expect("no holder panics");
@@ -72,19 +72,19 @@ impl Way {
     }
 }
 
-/// How tokio writes a name without a file.
+/// An abstract Unix socket name, in tokio's notation.
 fn path(name: &Word) -> String {
     format!("\0quorate-{}", hex::encode(name))
 }
 
-/// A caller that was told the way.
+/// A caller that got a token and has not connected yet.
 struct Awaited {
     requester: Requester,
     answer: Word,
     since: Instant,
 }
 
-/// Where callers of this host are let in.
+/// The Unix socket listener for callers on this host.
 #[derive(Clone)]
 pub(super) struct Door {
     name: Word,
@@ -102,7 +102,7 @@ impl Door {
         })
     }
 
-    /// Tells a caller the way.
+    /// Issues a one-time token to a caller.
     pub(super) fn expect(&self, requester: Requester) -> Result<Way, String> {
         let way = Way {
             name: self.name,
@@ -136,7 +136,7 @@ impl Door {
         pipes
     }
 
-    /// Hears a caller's word, and answers; none for who does not know one.
+    /// Verifies a caller's token, and replies; none if the token is unknown.
     pub(super) async fn admit(
         &self,
         stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
@@ -156,7 +156,7 @@ impl Door {
     }
 }
 
-/// Looks for the shorter way to who answers at the end of `link`; none where there is none.
+/// Tries to open a local connection to the server at the end of `link`.
 pub(super) async fn find(link: &Link) -> Option<Connected> {
     let found = timeout(WORD_TIMEOUT, async {
         let answer = link.ask(METHOD, &[]).await.map_err(io::Error::other)?;

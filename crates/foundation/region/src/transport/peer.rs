@@ -32,8 +32,7 @@ impl Peer {
         }
     }
 
-    /// The connection, made by `connect` when there is none. Who comes while it is being made waits, and shares its
-    /// failure.
+    /// The connection, made by `connect` when there is none. Concurrent callers wait for the same attempt, and share its failure.
     pub(super) async fn link(
         &self,
         connect: impl AsyncFnOnce() -> Result<Connected, String>,

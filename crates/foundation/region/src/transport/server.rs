@@ -1,4 +1,4 @@
-//! The answering side.
+//! The RPC server.
 
 use std::collections::{HashMap, HashSet};
 use std::future::Future;
@@ -30,10 +30,10 @@ use crate::identity::{Identity, IdentityError, NEIGHBOUR_SUFFIX, node_name, peer
 /// Longest wait for a caller's handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What a process hears to each of its questions once its certificate does not count.
+/// The error for every request from a process with a revoked certificate.
 pub(super) const NOT_COUNTED: &str = "this process's certificate does not count any more: another host has taken its place, or its token was revoked";
 
-/// Who asks: a process of the region or a neighbour, proven by its certificate.
+/// The caller of an RPC: a process of the region or a neighbour, proven by its certificate.
 #[derive(Clone)]
 pub struct Requester {
     certificate: Arc<CertificateDer<'static>>,
@@ -100,22 +100,22 @@ impl Requester {
     }
 }
 
-/// The making of an answer.
+/// An RPC handler's future.
 pub(super) type Handling = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send>>;
 type Handler = Box<dyn Fn(Requester, Bytes) -> Handling + Send + Sync>;
 
-/// The methods that a node answers.
+/// A node's RPC handlers, by method name.
 #[derive(Default)]
 pub struct Router {
     handlers: HashMap<&'static str, Handler>,
     for_neighbours: HashSet<&'static str>,
-    /// Why no question is answered.
+    /// If set, every request is refused with this reason.
     refusal: Option<&'static str>,
 }
 
 impl Router {
-    /// Adds a method. An `Err` answer reaches the caller as `CallError::Refused`. What `handle` does before it first
-    /// waits holds up the connection's other calls: long work yields first.
+    /// Adds a method. An `Err` answer reaches the caller as `CallError::Refused`. Work that `handle` does before its first await
+    /// holds up the connection's other calls: long work yields first.
     pub fn on<Q, A, F, Fut>(&mut self, method: &'static str, handle: F)
     where
         Q: DeserializeOwned + Send + 'static,
@@ -142,7 +142,7 @@ impl Router {
         self.for_neighbours.insert(method);
     }
 
-    /// Begins the answer to a question; none when there is no such method.
+    /// Starts the handler for a request; none if the method is unknown.
     pub(super) fn handle(
         &self,
         method: &[u8],
@@ -189,7 +189,7 @@ impl RpcServer {
         })
     }
 
-    /// Refuses callers whose certificates do not count any more by this directory, also those that are connected.
+    /// Refuses callers whose certificates this directory revokes, including connected ones.
     #[must_use]
     pub fn with_directory(mut self, directory: KnownDirectory) -> RpcServer {
         self.directory = directory;
@@ -245,7 +245,7 @@ impl RpcServer {
     }
 }
 
-/// Lets in who was told the way over TLS.
+/// Accepts local callers that got a token over TLS.
 async fn serve_near(door: Option<Door>, answers: Arc<Answers>) {
     let Some(door) = door else {
         return std::future::pending().await;
@@ -332,7 +332,7 @@ async fn serve_connection(
     answers.give(reader, writer, requester, peer).await;
 }
 
-/// What is answered, and to whom.
+/// The server's handlers, and the state that authorizes callers.
 struct Answers {
     router: Arc<Router>,
     directory: KnownDirectory,
@@ -353,7 +353,7 @@ impl Answers {
         }
     }
 
-    /// Answers the calls of one connection until it ends, or the caller's certificate does not count any more.
+    /// Answers the calls of one connection until it ends, or the caller's certificate is revoked.
     async fn give(
         &self,
         reader: impl AsyncRead + Unpin,
@@ -366,7 +366,7 @@ impl Answers {
         let router = if counts {
             self.router.clone()
         } else {
-            // Whoever runs it is to learn why it does nothing.
+            // The refused process's operator must learn why it does nothing.
             tracing::warn!(?peer, "refused a certificate that does not count any more");
             Arc::new(Router {
                 refusal: Some(NOT_COUNTED),

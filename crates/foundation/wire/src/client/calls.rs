@@ -20,7 +20,7 @@ pub const CACHES: QueryApi = ("elasticache", "2015-02-02");
 
 /// The APIs of one region, as one account calls them.
 pub struct Client<'a> {
-    /// All that it calls must be among these.
+    /// The services that this client can call.
     pub services: &'a [Arc<dyn Service>],
     /// The region.
     pub region: &'a RegionName,

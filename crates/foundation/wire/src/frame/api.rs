@@ -24,10 +24,10 @@ pub trait Api: Sized + Send + Sync {
     const CODES: Codes;
     /// The operations that it offers.
     type Op: Operations;
-    /// Their members.
+    /// The operations' request parameters.
     type Input: Input;
 
-    /// The operation's name, and its members.
+    /// The operation's name, and its request parameters.
     fn decode(call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
         Self::FORMAT.decode(call)
     }
@@ -56,13 +56,13 @@ pub struct Parsed<'a, A: Api> {
     pub call: &'a Call,
     /// Its operation.
     pub operation: A::Op,
-    /// That operation's members.
+    /// The operation's request parameters.
     pub input: A::Input,
     given: Given,
 }
 
 impl<'a, A: Api> Parsed<'a, A> {
-    /// An operation with these members.
+    /// An operation with these request parameters.
     pub fn new(
         call: &'a Call,
         operation: A::Op,

@@ -7,7 +7,7 @@ use super::{Refusal, require};
 /// The deepest field is CloudWatch's `EntityMetricData.member.1.MetricData.member.1.Dimensions.member.1.Name`.
 const DEPTH_MAX: usize = 10;
 
-/// The members that a client of the JSON protocol would have sent.
+/// Nests Query parameters into the object that a JSON client would have sent.
 pub fn nest(
     parameters: impl IntoIterator<Item = (impl AsRef<str>, Value)>,
 ) -> Result<Map<String, Value>, Refusal> {

@@ -20,7 +20,7 @@ use crate::xml::Element;
 pub enum Format {
     /// JSON with `x-amz-target`.
     Json,
-    /// The same, with Secrets Manager's spelling of errors.
+    /// JSON 1.1, with Secrets Manager's spelling of errors.
     Json11,
     /// REST with JSON.
     Rest,
@@ -32,14 +32,14 @@ pub enum Format {
 
 /// The result of an operation.
 pub enum Output {
-    /// For JSON and CBOR. Members that are null are left out.
+    /// A result for JSON and CBOR. Null fields are left out.
     Json(Value),
     /// For Query.
     Xml(Vec<Element>),
 }
 
 impl Format {
-    /// The operation's name and its members, for Query and for JSON with a target.
+    /// The operation's name and its parameters, for Query and for JSON with a target.
     pub fn decode(self, call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
         if let Format::Query(_) = self {
             let form = Form::of_request(&call.target, &call.body)?;

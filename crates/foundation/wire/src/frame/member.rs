@@ -1,4 +1,4 @@
-//! The typed members of a request. Each one notes whether a handler has read it.
+//! The typed parameters of a request. Each one notes whether a handler has read it.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -11,16 +11,16 @@ use serde_json::{Map, Value, json};
 use super::Refusal;
 use crate::model::Signature;
 
-/// The members of a service's requests. [`input!`](crate::input) implements it.
+/// The parameters of a service's requests. [`input!`](crate::input) implements it.
 pub trait Input: Sized + Send + Sync {
-    /// Members that fail a call which asks for something with them, each with the reason.
+    /// Unsupported parameters that fail a call which sets them, each with the reason.
     const REFUSED: &'static [(&'static str, &'static str)];
 
-    /// Takes the members that have a field.
+    /// Takes the parameters that have a field.
     fn take(given: &mut Given) -> Result<Self, Refusal>;
 }
 
-/// The members that a client has sent for one operation.
+/// The parameters that a client has sent for one operation.
 pub struct Given {
     signature: &'static Signature,
     left: Map<String, Value>,
@@ -37,7 +37,7 @@ impl Given {
         }
     }
 
-    /// A member of another operation stays absent, so that no handler acts on one that was not authorized.
+    /// A parameter of another operation stays absent, so that no handler acts on one that was not authorized.
     pub fn take<T: DeserializeOwned>(&mut self, name: &'static str) -> Result<Member<T>, Refusal> {
         let Some(given) = self
             .signature
@@ -63,7 +63,7 @@ impl Given {
         })
     }
 
-    /// Whether a member without a field has another value than clients send for "not asked".
+    /// Whether a parameter without a field is set to something other than clients' "unset" value.
     pub(super) fn asks_for(&self, name: &str) -> bool {
         let unasked = [json!(null), json!(false), json!(0), json!([]), json!({})];
         self.signature.has(name)
@@ -85,7 +85,7 @@ impl Given {
     }
 }
 
-/// Forms and query strings have only texts, and some encoders have only floats.
+/// Coerces a value's type. Forms and query strings have only texts, and some encoders have only floats.
 fn retyped(given: &Value) -> Value {
     match (given.as_str(), given.as_f64()) {
         (Some(""), _) => Value::Null,
@@ -97,7 +97,7 @@ fn retyped(given: &Value) -> Value {
     }
 }
 
-/// One member, which may be absent.
+/// One request parameter, which may be absent.
 pub struct Member<T> {
     /// AWS's name.
     pub name: &'static str,
@@ -216,7 +216,7 @@ impl<T> Member<Vec<T>> {
     }
 }
 
-/// Some members as an object, for records that keep them under AWS's names.
+/// Some parameters as an object, for records that keep them under AWS's names.
 pub fn object(entries: impl IntoIterator<Item = Option<(&'static str, Value)>>) -> Value {
     entries.into_iter().flatten().collect()
 }

@@ -16,7 +16,7 @@ pub enum Refusal {
     /// The body is not of the protocol.
     #[error("The request cannot be read: {0}.")]
     Unreadable(String),
-    /// A required member is absent.
+    /// A required parameter is absent.
     #[error("The request must contain the parameter {0}")]
     Missing(&'static str),
     /// The message does not quote the value, which may be a secret.
@@ -37,7 +37,7 @@ pub enum Refusal {
     /// A quota is used up.
     #[error("{0}")]
     Quota(String),
-    /// An operation or an option that AWS has.
+    /// An operation or option that AWS has and Quorate does not offer.
     #[error(
         "Quorate does not offer {0:.128}. The setting `forward` names an endpoint for the rest of this service."
     )]
@@ -136,7 +136,7 @@ impl From<QueryError> for Refusal {
     }
 }
 
-/// Refuses as invalid what does not hold.
+/// Returns a validation error unless the condition holds.
 pub fn require(holds: bool, why: impl FnOnce() -> String) -> Result<(), Refusal> {
     holds.then_some(()).ok_or_else(|| Refusal::Invalid(why()))
 }

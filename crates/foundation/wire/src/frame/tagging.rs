@@ -77,7 +77,7 @@ impl<'a> TagChange<'a> {
         Ok(tags)
     }
 
-    /// The operation's own need, and those for the change.
+    /// The operation's own required permission, and those for the tag change.
     #[must_use]
     pub fn needs(&self, own: Need) -> Vec<Need> {
         with_tagging(own, &self.added, self.removed)

@@ -52,7 +52,7 @@ impl Api for Numbers {
     }
 }
 
-/// The answer, with its header of ignored members as `Ignored`.
+/// The answer, with its header of ignored parameters as `Ignored`.
 fn ask(operation: &str, members: &Value) -> Value {
     let mut answering = Numbers.call(Call {
         region: "us-east-1".parse().unwrap(),

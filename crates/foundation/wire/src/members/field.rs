@@ -1,15 +1,15 @@
-//! Where a record keeps the values of members.
+//! Where a record keeps the values of parameters.
 
 use std::collections::BTreeMap;
 
-/// The values of members that have no field of their own, by name.
+/// The values of parameters that have no field of their own, by name.
 pub type Others = BTreeMap<String, Vec<String>>;
 
-/// A field that holds a member's value. Values pass as texts: none for no value, one for a scalar, any number for a list.
+/// A field that holds a parameter's value. Values pass as texts: none for no value, one for a scalar, any number for a list.
 pub trait Field {
     /// The value.
     fn texts(&self) -> Vec<String>;
-    /// Takes a value that the member's row has checked.
+    /// Takes a value that the parameter's row has checked.
     fn set(&mut self, texts: &[String]);
 }
 
@@ -53,11 +53,11 @@ impl Field for Vec<String> {
     }
 }
 
-/// A record that holds members. [`holder!`](crate::holder) implements it.
+/// A record that holds parameters. [`holder!`](crate::holder) implements it.
 pub trait Holder {
-    /// A member's value.
+    /// A parameter's value.
     fn member(&self, name: &str) -> Vec<String>;
-    /// Sets a member's value.
+    /// Sets a parameter's value.
     fn set_member(&mut self, name: &str, texts: &[String]);
 }
 
@@ -74,8 +74,8 @@ impl Holder for Others {
     }
 }
 
-/// Implements [`Holder`]: says which field has which member. `_` names the holder of all other members, where the record has one.
-/// The members under `computed` are shown, and are not set by a table.
+/// Implements [`Holder`]: says which field has which parameter. `_` names the holder of all other parameters, where the record
+/// has one. The parameters under `computed` are shown, and are not set by a table.
 #[macro_export]
 macro_rules! holder {
     ($record:ty as $it:ident { $($($name:literal)|+ => $field:expr,)* $(_ => $others:expr,)? }

@@ -1,11 +1,11 @@
-//! One row of a table: a member's name, type, bounds, default, actions and fate.
+//! One row of a table: a parameter's name, type, bounds, default, actions and fate.
 
 use serde::Serialize;
 
 use crate::error::InputError;
 use crate::query::Params;
 
-/// The effect that a member has.
+/// How Quorate treats a request parameter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fate {
@@ -20,7 +20,7 @@ pub enum Fate {
 /// Checks a text. The error is a sentence for the user.
 type Check = fn(&str) -> Result<(), String>;
 
-/// The type of a member, with its bounds.
+/// The type of a parameter, with its bounds.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Kind {
     /// The action's handler reads it.
@@ -37,7 +37,7 @@ pub(super) enum Kind {
     Any,
 }
 
-/// A member. Members that no table parses may share a row, with spaces between their names.
+/// A parameter. Parameters that no table parses may share a row, with spaces between their names.
 #[derive(Debug, Clone, Copy)]
 pub struct Row {
     pub(super) names: &'static str,
@@ -72,26 +72,26 @@ const fn row(names: &'static str, actions: &'static str, kind: Kind) -> Row {
     }
 }
 
-/// Members that the handlers read and act on.
+/// Parameters that the handlers read and act on.
 #[must_use]
 pub const fn acted(names: &'static str, actions: &'static str) -> Row {
     row(names, actions, Kind::Handled)
 }
 
-/// Members that the handlers read and record.
+/// Parameters that the handlers read and record.
 #[must_use]
 pub const fn recorded(names: &'static str, actions: &'static str) -> Row {
     acted(names, actions).recorded()
 }
 
-/// Members whose every value gives the same result here as at AWS, such as `IncludeShared` where nothing is shared.
+/// Parameters whose every value gives the same result here as at AWS, such as `IncludeShared` where nothing is shared.
 #[must_use]
 pub const fn moot(names: &'static str, actions: &'static str) -> Row {
     row(names, actions, Kind::Moot)
 }
 
-/// Members that are refused unless they are `false`, `0` or empty. `remedy` is a clause that says what to do, or a whole sentence
-/// with its full stop.
+/// Parameters that are refused unless they are `false`, `0` or empty. `remedy` is a clause that says what to do, or a whole
+/// sentence with its full stop.
 #[must_use]
 pub const fn refused(names: &'static str, actions: &'static str, remedy: &'static str) -> Row {
     Row {
@@ -100,7 +100,7 @@ pub const fn refused(names: &'static str, actions: &'static str, remedy: &'stati
     }
 }
 
-/// A member that is refused unless it has one of these values. The first one is its default.
+/// A parameter that is refused unless it has one of these values. The first one is its default.
 #[must_use]
 pub const fn only(
     name: &'static str,
@@ -113,19 +113,19 @@ pub const fn only(
         .or(values[0])
 }
 
-/// A plain member that is true or false; false by default.
+/// A plain parameter that is true or false; false by default.
 #[must_use]
 pub const fn flag(name: &'static str, actions: &'static str) -> Row {
     row(name, actions, Kind::Flag).or("false")
 }
 
-/// A plain member that is a whole number within bounds.
+/// A plain parameter that is a whole number within bounds.
 #[must_use]
 pub const fn number(name: &'static str, actions: &'static str, min: i64, max: i64) -> Row {
     row(name, actions, Kind::Number(min, max))
 }
 
-/// A plain member that is one of these words.
+/// A plain parameter that is one of these words.
 #[must_use]
 pub const fn words(
     name: &'static str,
@@ -135,25 +135,25 @@ pub const fn words(
     row(name, actions, Kind::Words(words))
 }
 
-/// A plain member that is any text.
+/// A plain parameter that is any text.
 #[must_use]
 pub const fn text(name: &'static str, actions: &'static str) -> Row {
     checked(name, actions, |_| Ok(()))
 }
 
-/// A plain member that is a text with a rule of its own.
+/// A plain parameter that is a text with a rule of its own.
 #[must_use]
 pub const fn checked(name: &'static str, actions: &'static str, check: Check) -> Row {
     row(name, actions, Kind::Text(check))
 }
 
-/// A plain member that is a list of texts. Answers have a shape of their own for each list, so the table does not show it.
+/// A plain parameter that is a list of texts. Answers have a shape of their own for each list, so the table does not show it.
 #[must_use]
 pub const fn list(name: &'static str, actions: &'static str, item: &'static str) -> Row {
     row(name, actions, Kind::List(item)).hidden()
 }
 
-/// A plain member of any type that is recorded, and that no answer shows.
+/// A plain parameter of any type that is recorded, and that no answer shows.
 #[must_use]
 pub const fn any(name: &'static str, actions: &'static str) -> Row {
     row(name, actions, Kind::Any).recorded()
@@ -165,7 +165,7 @@ const ITEMS_MAX: usize = 64;
 const TEXT_BYTES_MAX: usize = 2_048;
 
 impl Row {
-    /// Without effect.
+    /// Marks the parameter as stored, but without effect.
     #[must_use]
     pub const fn recorded(self) -> Row {
         Row {
@@ -255,7 +255,7 @@ impl Row {
         self.default.iter().map(|text| (*text).to_owned()).collect()
     }
 
-    /// The checked value of a plain member; none if the request does not have it.
+    /// The checked value of a plain parameter; none if the request does not have it.
     pub(super) fn parse(&self, params: &Params<'_>) -> Result<Option<Vec<String>>, InputError> {
         let name = self.names;
         let invalid = |value: &str, rule: String| {

@@ -11,25 +11,25 @@ use crate::error::InputError;
 use crate::query::Params;
 use crate::xml::Element;
 
-/// An action with its members, as the client sent them.
+/// An action with its parameters, as the client sent them.
 #[derive(Debug, Clone)]
 pub struct Request<'a> {
     /// As in `CreateDBInstance`.
     pub action: &'a str,
-    /// Its members.
+    /// The request's parameters.
     pub params: Params<'a>,
 }
 
-/// One member of one action, for listings.
+/// One parameter of one action, for listings.
 #[derive(Debug, Clone, Serialize)]
 pub struct Listed {
     /// The kind of resource.
     pub resource: &'static str,
     /// The action.
     pub action: &'static str,
-    /// The member.
+    /// The parameter.
     pub member: &'static str,
-    /// Its fate.
+    /// Whether the parameter is acted on, recorded or refused.
     pub fate: Fate,
     /// The values that pass, where others are refused.
     pub unless: &'static [&'static str],
@@ -37,10 +37,10 @@ pub struct Listed {
     pub remedy: Option<&'static str>,
 }
 
-/// A member with the row that holds for it, and the letters of the actions for which that row does.
+/// A parameter with the row that holds for it, and the letters of the actions for which that row does.
 type Entry = (&'static str, &'static Row, String);
 
-/// The members of all actions on one kind of resource.
+/// The parameters of all actions on one kind of resource.
 #[derive(Debug)]
 pub struct Table {
     resource: &'static str,
@@ -50,8 +50,8 @@ pub struct Table {
 }
 
 impl Table {
-    /// `resource` is a plural, as in `DB instances`. Each action has a letter, by which rows name it. The first row for a member
-    /// and an action holds, so a table can put its differences before the rows of another one.
+    /// `resource` is a plural, as in `DB instances`. Each action has a letter, by which rows name it. The first row for a
+    /// parameter and an action holds, so a table can put its differences before the rows of another one.
     #[must_use]
     pub const fn new(
         resource: &'static str,
@@ -107,7 +107,7 @@ impl Table {
         }))
     }
 
-    /// Sets the plain members of a new resource: as the request says, else to their defaults.
+    /// Sets the plain parameters of a new resource: as the request says, else to their defaults.
     ///
     /// # Errors
     /// As [`InputError`].
@@ -116,7 +116,7 @@ impl Table {
         self.set(request, record)
     }
 
-    /// As [`Table::create`], for a record that is a copy of its source's: inherited members keep their values.
+    /// As [`Table::create`], for a record that is a copy of its source's: inherited parameters keep their values.
     ///
     /// # Errors
     /// As [`InputError`].
@@ -127,14 +127,14 @@ impl Table {
 
     fn reset(&self, record: &mut dyn Holder, is_reset: impl Fn(&Row) -> bool) {
         for (name, row, _) in self.entries() {
-            // A member among a record's others is not stored while it has its default.
+            // A parameter among a record's others is not stored while it has its default.
             if row.is_plain() && is_reset(row) && Self::value(row, record) != row.default_texts() {
                 record.set_member(name, &row.default_texts());
             }
         }
     }
 
-    /// Sets the plain members that the request has, at once.
+    /// Sets the plain parameters that the request has, at once.
     ///
     /// # Errors
     /// As [`InputError`].
@@ -145,8 +145,8 @@ impl Table {
         Ok(())
     }
 
-    /// Sets the plain members that the request has: in `record`, or in `pending` where their rows say so. Asking for the value in
-    /// force takes a pending change back.
+    /// Sets the plain parameters that the request has: in `record`, or in `pending` where their rows say so. Asking for the value
+    /// in force takes a pending change back.
     ///
     /// # Errors
     /// As [`InputError`].
@@ -197,7 +197,7 @@ impl Table {
         })
     }
 
-    /// The recorded members to which a resource's owner has given other values than their defaults.
+    /// The recorded parameters to which a resource's owner has given other values than their defaults.
     #[must_use]
     pub fn without_effect(&self, record: &dyn Holder) -> BTreeSet<&'static str> {
         let is_set = |name: &str, row: &Row| {
@@ -210,7 +210,7 @@ impl Table {
         found.map(|(name, ..)| *name).collect()
     }
 
-    /// Every member of every action.
+    /// Every parameter of every action.
     pub fn listing(&self) -> impl Iterator<Item = Listed> {
         self.actions.iter().flat_map(move |(_, action)| {
             self.of_action(action).map(move |(member, row)| Listed {

@@ -19,7 +19,7 @@ pub const UNSIGNED_PAYLOAD: &str = "UNSIGNED-PAYLOAD";
 const CHUNK_BYTES_MAX: usize = 16 << 20;
 const LINE_BYTES_MAX: usize = 128;
 
-/// A body on its way.
+/// A streamed request body whose signature is being verified.
 pub struct Payload(Signed);
 
 enum Signed {

@@ -1,4 +1,4 @@
-//! What a request says about its own signature, before anything is checked.
+//! A request's claimed signature and scope, before verification.
 
 use http::HeaderMap;
 

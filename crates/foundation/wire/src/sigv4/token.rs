@@ -35,7 +35,7 @@ pub const ELASTICACHE: Audience = Audience {
     user_parameter: "User",
 };
 
-/// What a token must be for.
+/// The service, user and resource that a login token must match.
 pub struct Expected<'a> {
     /// The service.
     pub audience: Audience,
@@ -47,10 +47,10 @@ pub struct Expected<'a> {
     pub authorities: &'a [String],
 }
 
-/// Why a token lets nobody in. Says nothing of what is in it.
+/// Why a login token is rejected. Reveals none of its content.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// It has another form.
+    /// The text is not a token.
     #[error("The password is not an authentication token.")]
     NoToken,
     /// It names another user.
@@ -70,17 +70,17 @@ pub enum Refusal {
     Signature(&'static str),
 }
 
-/// The rights that a login needs, given the account of the token's key.
+/// The permissions that a login needs, given the account of the token's key.
 pub type LoginNeeds<'a> = &'a dyn Fn(&str) -> Vec<Need>;
 
-/// Checks a token and the rights of its key. The error is a sentence for the log.
+/// Checks a token and the permissions of its key. The error is a sentence for the log.
 pub type LoginCheck =
     std::sync::Arc<dyn Fn(&str, &Expected<'_>, LoginNeeds<'_>) -> Result<(), String> + Send + Sync>;
 
 /// Checks a token. `secret_of` gives the secret of an access key id, none when there is no such key.
 ///
 /// # Errors
-/// Why it lets nobody in.
+/// Why the token is rejected.
 pub fn check(
     verifier: &Verifier,
     token: &str,

@@ -82,7 +82,7 @@ fn a_token_is_for_one_endpoint() {
         let checked = check_at(&janes(), "jane", endpoint, 0);
         assert_eq!(checked, Err(Refusal::Endpoint), "{endpoint:?}");
     }
-    // Who changes the endpoint in a token changes what was signed.
+    // Changing a token's endpoint invalidates its signature.
     let moved = janes().replace(HOST, "127.0.0.1");
     let mismatch = Refusal::Signature("SignatureDoesNotMatch");
     assert_eq!(check_janes(&moved), Err(mismatch));

@@ -26,7 +26,7 @@ pub struct SignedRequest<'a> {
     pub body: &'a [u8],
 }
 
-/// Who signed, for what, and when.
+/// A verified signature's access key, scope and time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verified {
     /// Access key, region and service of the signature.
@@ -205,8 +205,8 @@ fn check_time(presented: &Presented, now: RequestTime) -> Result<(), FrontDoorEr
     }
 }
 
-/// Headers beginning with `x-amz-` that only describe the client: AWS takes them unsigned, and the SDK for .NET sends
-/// them so. Who adds one on the way changes nothing that is done.
+/// Headers beginning with `x-amz-` that only describe the client: AWS takes them unsigned, and the SDK for .NET sends them so.
+/// Adding one in transit has no effect on the call.
 const UNSIGNED_TAKEN: [&str; 1] = ["x-amz-user-agent"];
 
 /// Headers that AWS gives a meaning must be covered: `x-amz-target` alone says what to do.
@@ -222,9 +222,8 @@ fn check_unsigned_headers(
     unsigned.map_or(Ok(()), |name| Err(refusal::header_not_signed(name)))
 }
 
-/// The hash of the body that came. What the client says of it in `x-amz-content-sha256` must agree
-/// when it is a hash. `UNSIGNED-PAYLOAD` is a rule of object storage: here the body that came is what
-/// must have been signed, so such a signature does not match.
+/// The hash of the body that came. The client's claim in `x-amz-content-sha256` must agree when it is a hash. `UNSIGNED-PAYLOAD`
+/// is a rule of object storage: here the body that came is what must have been signed, so such a signature does not match.
 fn check_body_hash(request: &SignedRequest<'_>) -> Result<String, FrontDoorError> {
     let computed = hex::encode(digest(&SHA256, request.body));
     let Some(claimed) = request.headers.get(CONTENT_SHA256) else {

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use super::*;
 
-/// A region whose one leader is `us-east-1a`, until that is paused or `changes_after` looks were taken.
+/// A region whose one leader is `us-east-1a`, until that is paused or `changes_after` polls were made.
 #[derive(Default)]
 struct Region {
     paused: AtomicBool,

@@ -1,4 +1,4 @@
-//! The drill's clients, and what they write down.
+//! The drill's clients, and the history that they record.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -25,7 +25,7 @@ pub(crate) struct EventualRead {
     pub(crate) key: String,
     pub(crate) start_us: u64,
     pub(crate) end_us: u64,
-    /// What was there; or the error.
+    /// The value read, or the error.
     pub(crate) found: Result<Option<u64>, String>,
 }
 
@@ -120,7 +120,7 @@ struct Client {
     draws: Draws,
     /// Values and ledger items that were tried.
     written: u64,
-    /// What was last seen under each key.
+    /// The last value seen for each key.
     seen: BTreeMap<String, Option<u64>>,
     strong: Freshness,
 }

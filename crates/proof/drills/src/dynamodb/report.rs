@@ -1,4 +1,4 @@
-//! What a DynamoDB drill found out.
+//! The result of a DynamoDB drill.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
@@ -16,7 +16,7 @@ use crate::dynamodb::clients::{DynamoDbHistory, EventualRead};
 use crate::fault::Fault;
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT, seconds};
 
-/// The moments of a drill, on the history's clock.
+/// The timestamps of a drill's phases, on the history's clock.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Moments {
     pub(crate) begun_us: u64,
@@ -27,11 +27,11 @@ pub(crate) struct Moments {
 /// The verdict. Times are milliseconds since the clients started.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DynamoDbVerdict {
-    /// What was done; none for load alone.
+    /// The injected fault; none for load alone.
     pub fault: Option<Fault>,
     /// How many clients there were.
     pub clients: u32,
-    /// What their operations were drawn from.
+    /// The random seed for the clients' operations.
     pub seed: u64,
     /// Whether all promises were kept.
     pub kept: bool,
@@ -57,13 +57,13 @@ pub struct DynamoDbVerdict {
     pub fault_to_first_ack_ms: Option<u64>,
     /// Eventual reads.
     pub eventual_reads: u64,
-    /// Those that gave an error.
+    /// Eventual reads that gave an error.
     pub eventual_errors: u64,
-    /// Those that gave a value which a write acknowledged before them had surely replaced.
+    /// Eventual reads that gave a value which a write acknowledged before them had surely replaced.
     pub eventual_stale: u64,
     /// How often each error came.
     pub errors: BTreeMap<String, u64>,
-    /// What happened, in order.
+    /// The drill's events, in order.
     pub timeline: Vec<(u64, String)>,
     /// The order of operations on keys, in full.
     pub order: LinearizabilityVerdict,

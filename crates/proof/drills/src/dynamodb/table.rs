@@ -1,4 +1,4 @@
-//! What the drill asks of a table.
+//! The drill's interface to a table.
 
 use quorate_base::ZoneName;
 use quorate_oracle::WriteId;
@@ -10,16 +10,16 @@ use crate::region::Boxed;
 pub enum Freshness {
     /// `ConsistentRead`.
     Strong,
-    /// Without it.
+    /// An eventually consistent read.
     Eventual,
 }
 
-/// What the API answered.
+/// The outcome of an API call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
     /// It was written.
     Done,
-    /// What is there: the answer to a read, or to a conditional write whose condition does not hold.
+    /// The current value: the answer to a read, or to a conditional write whose condition does not hold.
     Found(Option<u64>),
     /// Surely not done.
     Failed(String),
@@ -32,7 +32,7 @@ pub trait DrillTable: Send + Sync {
     /// Makes the table and waits until it is active.
     fn create(&self) -> Boxed<'_, anyhow::Result<()>>;
 
-    /// The zone of the node that leads the table's first partition at this moment.
+    /// The zone of the node that currently leads the table's first partition.
     fn leader_zone(&self) -> Boxed<'_, anyhow::Result<ZoneName>>;
 
     /// Writes the value under the key, whatever is there. `client` names the connection.

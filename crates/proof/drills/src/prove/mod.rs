@@ -1,4 +1,4 @@
-//! `quorate prove`: one probe for every service, the judgement of what it measured, and the table.
+//! `quorate prove`: one probe for every service, the evaluation of what it measured, and the table.
 //!
 //! Owns the rows, what each promises, and the order of a trial. Must not know how a resource is made or broken.
 

@@ -29,7 +29,7 @@ const ASK_AGAIN_MAX: Duration = Duration::from_millis(20);
 const READ_BACK_WITHIN: Duration = Duration::from_secs(60);
 const READ_BACK_EVERY: Duration = Duration::from_millis(200);
 
-/// What takes writes on its own: a database, a shard, a node of a cache, or one region of a global table.
+/// A unit that accepts writes independently: a database, a shard, a node of a cache, or one region of a global table.
 pub struct Part {
     name: String,
     ledger: Arc<dyn Ledger>,
@@ -153,7 +153,7 @@ struct ReadClient {
 }
 
 impl ReadClient {
-    /// Asks for a write the moment that it is acknowledged. While none is, asks for the last one, to show that reads go on.
+    /// Asks for a write as soon as it is acknowledged. While none is, asks for the last one, to show that reads go on.
     async fn sample(mut self, missed: mpsc::UnboundedSender<Missed>) {
         let mut latest = self.recorder.latest();
         loop {

@@ -1,4 +1,4 @@
-//! What a service promises to the clients of one of its parts.
+//! A service's guarantees to the clients of one of its parts.
 
 /// Which acknowledged writes may be gone after the fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -11,7 +11,7 @@ pub enum Loses {
     Anything,
 }
 
-/// What becomes of writes while the fault lasts. They always resume when it ends.
+/// Write availability while the fault lasts. They always resume when it ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Writes {
     /// They are acknowledged again although the fault lasts.
@@ -25,11 +25,11 @@ pub enum Writes {
 /// The promises of one part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Promise {
-    /// What may be lost.
+    /// The acknowledged writes that may be lost.
     pub loses: Loses,
     /// Whether a read finds each write that was acknowledged before it began.
     pub fresh_reads: bool,
-    /// What becomes of writes.
+    /// Write availability during the fault.
     pub writes: Writes,
     /// Whether a client may get an error.
     pub may_fail: bool,
@@ -43,7 +43,7 @@ impl Promise {
         writes: Writes::GoOn,
         may_fail: true,
     };
-    /// The same, and no statement fails.
+    /// Nothing is lost, no read is stale, writes go on, and no statement fails.
     pub const UNNOTICED: Promise = Promise {
         may_fail: false,
         ..Promise::STRONG

@@ -17,30 +17,30 @@ pub const COLUMNS: [&str; 8] = [
     "verdict",
 ];
 
-/// What clients measured. Times are microseconds.
+/// The clients' measurements. Times are microseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Measured {
     /// The longest time without an acknowledgement, from the fault on, on the part that waited longest.
     pub without_writes_us: u64,
     /// Writes that were acknowledged.
     pub acknowledged: u64,
-    /// Those of them that were not there in the end.
+    /// Acknowledged writes that were missing at the end.
     pub lost: u64,
     /// Whether the service allows such losses.
     pub may_lose: bool,
     /// Reads that asked for a write right after its acknowledgement.
     pub reads: u64,
-    /// Those of them that missed it.
+    /// Reads that missed an acknowledged write.
     pub stale_reads: u64,
     /// Whether the service allows stale reads.
     pub may_be_stale: bool,
     /// The time within which readers found 99 of 100 writes.
     pub lag_p99_us: u64,
-    /// The longest such time.
+    /// The longest time until a reader found a write.
     pub lag_max_us: u64,
 }
 
-/// What a row came to.
+/// The outcome of one row of the report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RowVerdict {
@@ -63,11 +63,11 @@ pub struct RowReport {
     fault: &'static str,
     /// None if the row was not run.
     pub measured: Option<Measured>,
-    /// What it came to.
+    /// The row's outcome.
     pub verdict: RowVerdict,
     /// Which promises broke, or why the row was not run.
     pub reasons: Vec<String>,
-    /// What else was measured.
+    /// Further measurements.
     pub notes: Vec<String>,
 }
 
@@ -192,7 +192,7 @@ impl Proof {
         }
     }
 
-    /// What stands below the table.
+    /// The notes below the table.
     #[must_use]
     pub fn footnotes(&self) -> Vec<String> {
         let mut measured = self.rows.iter().filter_map(|row| row.measured);

@@ -111,7 +111,7 @@ impl Row {
         }
     }
 
-    /// What it promises. For Memcached, that is the promise of the nodes that the fault spares.
+    /// The row's guarantees. For Memcached, that is the promise of the nodes that the fault spares.
     #[must_use]
     pub fn promise(self) -> Promise {
         match self {

@@ -96,7 +96,7 @@ impl Trial {
         }
     }
 
-    /// Gives these parts time to acknowledge a write. The judge sees in the history whether they did.
+    /// Gives these parts time to acknowledge a write. The checker sees in the history whether they did.
     async fn await_writes(&self, is_due: fn(Writes) -> bool) {
         let due = self.probes().filter(|p| is_due(p.promise().writes));
         let workloads = due.map(|probe| &probe.workload);

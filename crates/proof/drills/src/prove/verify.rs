@@ -11,7 +11,7 @@ use super::promise::{Loses, Promise, Writes};
 use super::report::{Measured, RowReport, span};
 use super::row::Row;
 
-/// The steps of a trial, on the history's clock.
+/// The timestamps of a trial's steps, on the history's clock.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Moments {
     /// The fault is about to be injected.
@@ -26,7 +26,7 @@ pub(super) struct Moments {
     pub(super) end_us: u64,
 }
 
-/// What the clients of one part observed.
+/// The observations of one part's clients.
 #[derive(Debug, Clone)]
 pub(super) struct Observed {
     pub(super) name: String,
@@ -42,7 +42,7 @@ pub(super) struct Observed {
     pub(super) failed_reads: usize,
 }
 
-/// Adds up the parts of a row, and holds each against its promise.
+/// Adds up the parts of a row, and checks each against its promise.
 pub(super) fn verify(row: Row, parts: &[Observed]) -> RowReport {
     let sightings: Vec<_> = parts.iter().flat_map(Observed::of_kept_writes).collect();
     let freshness = check_freshness(&sightings);

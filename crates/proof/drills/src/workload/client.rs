@@ -1,4 +1,4 @@
-//! What a client does: connect, write, say how it ended.
+//! A workload client: connects, writes, and reports each write's outcome.
 //!
 //! A write ends as `Failed` only when the commit was never asked for, or the server said that it rolled back.
 //! Everything after that without an answer is `Unknown`.
@@ -11,11 +11,11 @@ use crate::region::Boxed;
 /// How a write ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WriteEnd {
-    /// What the client may say of it.
+    /// The outcome as far as the client knows it.
     pub outcome: Outcome,
     /// Whether the session can take another write.
     pub session_usable: bool,
-    /// What went wrong, when something did.
+    /// The error message, if any.
     pub why: Option<String>,
 }
 
@@ -61,7 +61,7 @@ impl WriteEnd {
         }
     }
 
-    /// Nobody knows; the session is not used again.
+    /// The outcome is unknown; the session is not used again.
     #[must_use]
     pub fn unknown(why: String) -> WriteEnd {
         WriteEnd {

@@ -97,7 +97,7 @@ impl LiveResources {
         Ok(self.region.at(cache.endpoint))
     }
 
-    /// Removes everything again. What is not there, or stays, is told.
+    /// Removes the drill's resources, and reports any that are missing or remain.
     pub async fn remove(&self) {
         let cluster = self.cluster();
         let cache = self.cache();

@@ -95,7 +95,7 @@ impl LiveRegion {
         )
     }
 
-    /// The region at this moment, with its tables.
+    /// The region's current status, with its tables.
     pub async fn status(&self) -> anyhow::Result<RegionStatus> {
         let region = &self.region;
         region_status(region.name(), &region.remote, Some(&region.surveyor())).await

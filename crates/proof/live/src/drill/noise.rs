@@ -11,7 +11,7 @@ use rand::RngCore;
 use tokio::process::Command;
 use tokio::task::JoinSet;
 
-/// As a compiler's.
+/// A file size typical of a compiler's output.
 const FILE_BYTES: usize = 64 << 10;
 /// Files that are there at a time.
 const FILES: usize = 500;

@@ -29,7 +29,7 @@ impl OwnRegion {
         OwnRegion::start_with(regions, 1, None).await
     }
 
-    /// The same with a second in place of each minute of metrics and scaling.
+    /// Starts regions with a second in place of each minute of metrics and scaling.
     pub async fn start_hurried(regions: &[&str]) -> anyhow::Result<OwnRegion> {
         let config = tempfile::NamedTempFile::new()?;
         std::fs::write(&config, "scaling_minute_s = 1")?;
@@ -38,7 +38,7 @@ impl OwnRegion {
         Ok(own)
     }
 
-    /// The same with so many nodes in each zone, and a configuration file.
+    /// Starts regions with so many nodes in each zone, and a configuration file.
     pub(crate) async fn start_with(
         regions: &[&str],
         nodes_per_zone: u32,

@@ -1,6 +1,6 @@
 //! `quorate prove` on this machine: temporary regions, one resource of each service, and their faults.
 //!
-//! Must not judge: `quorate_drills` measures, and says whether a promise held.
+//! Must not check the results: `quorate_drills` measures, and says whether a promise held.
 
 mod blue_green;
 mod global;

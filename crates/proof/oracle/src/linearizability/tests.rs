@@ -169,7 +169,7 @@ fn keys_are_checked_by_themselves() {
     assert_eq!(verdict.violations[0].key, "other");
 }
 
-/// A register with eight clients whose operations take effect at a moment within their times: no false alarm, in time.
+/// A register with eight clients whose operations take effect at some point between their start and end: no false alarm, in time.
 /// The same history with one read moved back to an older value is caught.
 #[test]
 fn a_long_history_of_a_real_register_is_kept_until_one_read_is_old() {

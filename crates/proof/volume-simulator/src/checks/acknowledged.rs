@@ -1,14 +1,14 @@
-//! What was acknowledged is kept by every later recovery, whether it was decided before the acknowledgement or after it.
+//! Every recovery at a higher epoch keeps acknowledged writes, whether it was decided before or after the acknowledgement.
 //!
-//! This is what fences writers: an older writer may be told late that four copies have a record, but only of a record that
-//! they had before they were sealed, and such a record lies at or below the cut of each later recovery.
+//! This is what fences writers: an older writer may be told late that four copies have a record, but only of a record that they
+//! had before a recovery fenced them, and such a record lies at or below the cut of each later recovery.
 
 use quorate_volume::protocol::{Cut, CutHistory, VolumeEpoch};
 
 use super::Breach;
 use crate::ledger::Acknowledged;
 
-/// `decided` holds what recoveries decided on, each with its epoch.
+/// `decided` holds the history that each recovery decided on, with its epoch.
 pub(crate) fn acknowledged_is_kept<'a>(
     acknowledged: Acknowledged,
     decided: impl IntoIterator<Item = (&'a VolumeEpoch, &'a CutHistory)>,

@@ -1,4 +1,4 @@
-//! A copy's invariants: its chain is unbroken, nothing that it holds is void, what it promised stays promised.
+//! A copy's invariants: its LSN chain is unbroken, it holds no void record, and its promised epoch never decreases.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use quorate_volume::protocol::{Lsn, Record, SegmentState, VolumeEpoch};
 
 use super::Breach;
 
-/// Where the chain of previous LSNs ends that begins at `base`.
+/// The end of the unbroken chain of records that begins at `base`.
 fn chain_end(base: Lsn, records: &BTreeMap<Lsn, Record>) -> Lsn {
     let above = records.range(base.next()..);
     let mut end = base;
@@ -19,7 +19,7 @@ fn chain_end(base: Lsn, records: &BTreeMap<Lsn, Record>) -> Lsn {
     end
 }
 
-/// `promised` is the highest promise that has left the node.
+/// Checks a copy's invariants. `promised` is the highest epoch that the node has promised in a reply.
 pub(crate) fn copy_is_sound(
     state: &SegmentState,
     base: Lsn,

@@ -1,4 +1,4 @@
-//! Each finished recovery goes on from the finished one before it, and ends at a consistency point of a whole log.
+//! Each finished recovery extends the previous one's history, and ends at a consistency point of a log without gaps.
 
 use std::collections::BTreeMap;
 
@@ -19,8 +19,8 @@ pub(crate) fn line_is_kept(before: &CutHistory, after: &CutHistory) -> Result<()
     Ok(())
 }
 
-/// Every LSN of this history up to its last cut was made, by the writer that the history names, after the record before it in
-/// its group; and recovery may end there.
+/// Checks that each record up to the history's last cut came from the writer that the history names, and follows its predecessor
+/// in its group. The cut must be a consistency point.
 pub(crate) fn log_is_whole(history: &CutHistory, made: &BTreeMap<Lsn, Made>) -> Result<(), Breach> {
     let fail = |why: String| Err(Breach::NotAPrefix(format!("{why} by {history:?}")));
     let cuts = history.cuts();

@@ -1,4 +1,4 @@
-//! The promises of the protocol, one check a file.
+//! The protocol's guarantees, one checker per file.
 
 mod acknowledged;
 mod copy;
@@ -12,32 +12,32 @@ pub(crate) use copy::copy_is_sound;
 pub(crate) use line::{line_is_kept, log_is_whole};
 pub(crate) use pages::page_is_right;
 
-/// A promise that was broken.
+/// A violated guarantee.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Breach {
-    /// A recovery cut off what a writer of an older epoch acknowledged, before or afterwards.
+    /// A recovery truncated records that a writer of an older epoch acknowledged, before or afterwards.
     Lost {
         /// The writer that had acknowledged.
         writer: VolumeEpoch,
-        /// Up to where.
+        /// The highest acknowledged LSN.
         acknowledged: Lsn,
         /// The recovery.
         recovery: VolumeEpoch,
-        /// Where it cut.
+        /// The LSN at which the recovery truncated the log.
         cut: Lsn,
     },
     /// A view does not show what was acknowledged before it was opened.
     ViewBehind {
-        /// What was acknowledged.
+        /// The highest acknowledged LSN.
         acknowledged: Lsn,
-        /// Where the view stands.
+        /// The view's read point.
         view: Lsn,
     },
-    /// A recovery does not go on from the one before.
+    /// A recovery's history does not extend the previous one.
     Line(String),
     /// The volume after a recovery is not a prefix of its log, up to a consistency point.
     NotAPrefix(String),
-    /// A page is not what its records make of it.
+    /// A page differs from the result of replaying its records.
     WrongPage(String),
     /// A copy broke one of its invariants.
     Copy(String),
@@ -45,14 +45,14 @@ pub enum Breach {
     Fell {
         /// The writer.
         writer: VolumeEpoch,
-        /// From where.
+        /// The previous VDL.
         from: Lsn,
-        /// To where.
+        /// The new, lower VDL.
         to: Lsn,
     },
     /// An LSN was given out twice.
     Repeated(Lsn),
-    /// What a writer had called complete was cut off.
+    /// Records that a writer had declared complete were truncated.
     Overruled(String),
     /// The volume did not come back after the faults had ended.
     Stuck(String),

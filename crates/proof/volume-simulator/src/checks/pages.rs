@@ -1,4 +1,4 @@
-//! A page that was read is what the records of its volume make of it.
+//! A page that was read equals the result of replaying its records.
 
 use bytes::Bytes;
 use quorate_volume::protocol::{CutHistory, Lsn, PageId};
@@ -6,7 +6,7 @@ use quorate_volume::protocol::{CutHistory, Lsn, PageId};
 use super::Breach;
 use crate::ledger::Ledger;
 
-/// `history` and `at` say which volume is meant.
+/// Checks a page against the volume's state in `history` at LSN `at`.
 pub(crate) fn page_is_right(
     ledger: &Ledger,
     page: PageId,

@@ -1,4 +1,4 @@
-//! Runs an engine's client in this process's place. A password goes into its environment, never into its arguments.
+//! Replaces this process with an engine's client (exec). The password goes into its environment, never into its arguments.
 
 use std::fs::File;
 use std::io::Write;
@@ -67,7 +67,7 @@ fn database(target: &Target) -> Option<String> {
 fn psql(target: &Target, ca: &str, password: Option<String>) -> anyhow::Result<Command> {
     let mut command = Command::new(program(&["psql"], "postgresql-client")?);
     command
-        // These two would lead to another server.
+        // These two variables would redirect the client to another server.
         .env_remove("PGHOSTADDR")
         .env_remove("PGSERVICE")
         .envs([("PGHOST", &target.host), ("PGPORT", &target.port)])

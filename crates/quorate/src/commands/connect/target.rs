@@ -12,7 +12,7 @@ struct Kind {
     /// As in `DBInstance`, whose action is `DescribeDBInstances`.
     noun: &'static str,
     id: &'static str,
-    /// The first one that is there counts.
+    /// Paths to the writer endpoint; the first one present is used.
     writer: &'static [&'static str],
     reader: &'static [&'static str],
 }
@@ -114,7 +114,7 @@ impl Target {
         })
     }
 
-    /// A member of its description, unless that is missing or empty.
+    /// A field of the resource's description, unless that is missing or empty.
     pub(super) fn member(&self, path: &str) -> Option<String> {
         Some(text(&self.described, path)).filter(|text| !text.is_empty())
     }

@@ -18,9 +18,9 @@ use crate::cli::AddArgs;
 use crate::engines::{Found, HostEngines};
 use crate::table::say;
 
-/// How often a terminal shows how far a layer is.
+/// The refresh interval of a layer's progress on a terminal.
 const SHOW_EVERY: Duration = Duration::from_millis(200);
-/// So much of a digest names a folder.
+/// The length of the digest prefix that names a folder.
 const DIGEST_LENGTH: usize = 16;
 
 /// Adds the engines that are in one place.
@@ -170,7 +170,7 @@ fn find(engines: &HostEngines, root: &Path) -> anyhow::Result<Vec<Found>> {
     Ok(found)
 }
 
-/// Tells people how far it is: one line a layer, which moves on a terminal.
+/// The progress display: one line per layer, updated in place on a terminal.
 #[derive(Default)]
 struct ProgressDisplay {
     last: Option<Instant>,
@@ -179,7 +179,7 @@ struct ProgressDisplay {
 impl ProgressDisplay {
     fn show(&mut self, at: Progress) {
         let mut out = stderr();
-        // Nobody may be there to read it.
+        // Ignore write errors: the output may be closed.
         let _ = match at {
             Progress::Fetched {
                 layer,

@@ -17,7 +17,7 @@ use crate::engines::{HostEngines, of_redis};
 /// The limits of engines, one sentence each, by their names as in `postgres:17.4`.
 pub(super) type Limits = BTreeMap<String, Vec<String>>;
 
-/// Starts each engine of a root, copies it, and lets the copy follow. The caller holds the lock of the added engines.
+/// Starts each engine of a root, copies it, and runs the copy as a replica. The caller holds the lock of the added engines.
 pub(super) async fn try_root(
     layout: &Layout,
     engines: &HostEngines,

@@ -1,4 +1,4 @@
-//! Nodes that leave the region: the services put what lies there on other nodes, and then the node goes.
+//! Draining and removing nodes: the services first move a node's data to other nodes.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::commands::region::left::left_on;
 use crate::commands::region::office::{Heard, Office};
 use crate::table::say;
 
-/// Pause between two looks at what is left.
+/// The polling interval while a node drains.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// Lets things be placed on the node again.
@@ -31,7 +31,7 @@ pub(super) async fn stay(options: &OfficeOptions, node: &NodeId) -> anyhow::Resu
     Ok(())
 }
 
-/// Has the node's members, segments and partitions made elsewhere; returns when nothing is left.
+/// Moves the node's members, segments and partitions to other nodes. Returns when nothing is left.
 pub(super) async fn drain(options: &OfficeOptions, node: &NodeId) -> anyhow::Result<()> {
     let (office, region) = Office::connect(options).await?;
     empty(&office, &region, node).await
@@ -83,7 +83,7 @@ async fn empty(office: &Office, region: &GatewayRegion, node: &NodeId) -> anyhow
 pub(super) async fn remove(options: &OfficeOptions, node: &NodeId) -> anyhow::Result<()> {
     let (mut office, region) = Office::connect(options).await?;
     let Some(known) = office.map.node(node) else {
-        // An earlier try came this far.
+        // An earlier attempt already removed the node.
         say(&format!("{node} is not in the region."));
         return Ok(());
     };

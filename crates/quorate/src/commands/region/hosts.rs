@@ -1,4 +1,4 @@
-//! Hosts that come, go and prove themselves anew while the region runs.
+//! Adds and replaces hosts, and renews their tokens, while the region runs.
 //!
 //! Each command may be given again after it was cut short: a token that was not handed out is replaced by the next one.
 
@@ -82,7 +82,7 @@ pub(super) async fn replace(
     Ok(())
 }
 
-/// Makes a new token; the ones before count until they are revoked.
+/// Issues a new token; older ones stay valid until they are revoked.
 pub(super) async fn renew(
     options: &OfficeOptions,
     of: ProcessOption,

@@ -1,4 +1,4 @@
-//! What still lies on a node, in words.
+//! Describes the resources that remain on a node.
 
 use quorate_base::NodeId;
 use quorate_control::{Catalog, CatalogError};
@@ -7,7 +7,7 @@ use quorate_elasticache::model::{Cache, CacheKind, Shard};
 use quorate_rds::clusters::model::{Cluster, Group, Volume};
 use quorate_rds::model::{Desired, Instance, cluster_named};
 
-/// What the services have on the node, a few words each.
+/// A short description of each resource that remains on the node.
 pub(super) async fn left_on(catalog: &Catalog, node: &NodeId) -> Result<Vec<String>, CatalogError> {
     let mut left = Vec::new();
     for stored in catalog.list::<Instance>().await? {

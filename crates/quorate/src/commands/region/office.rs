@@ -20,7 +20,7 @@ use crate::cli::{OfficeOptions, ProcessOption};
 use crate::commands::host::host_command;
 use crate::table::say;
 
-/// Where a region's tokens are made.
+/// The data folder from which a region's tokens are issued.
 pub(super) struct Office {
     layout: Layout,
     pub(super) map: RegionMap,
@@ -161,7 +161,7 @@ impl Office {
         Ok(PeerRole::Gateway(name))
     }
 
-    /// The directory as this folder last heard of it.
+    /// This folder's cached copy of the region's directory.
     pub(super) fn directory(&self) -> anyhow::Result<Directory> {
         let known = KnownDirectory::default();
         known.keep_in(self.layout.region(&self.map.region).join("directory"))?;
@@ -181,7 +181,7 @@ impl Office {
 
     /// Changes the directory in the catalog, and then here; returns what `change` returned.
     ///
-    /// A change that was made without an answer is made again, so `change` must bear that.
+    /// A change whose reply was lost is retried, so `change` must be idempotent.
     pub(super) async fn change<T>(
         &self,
         region: &GatewayRegion,
@@ -210,7 +210,7 @@ impl Office {
         Ok(changed)
     }
 
-    /// Keeps what the region is made of.
+    /// Saves the region's layout.
     pub(super) fn save(&self) -> anyhow::Result<()> {
         save_map(&self.layout, &self.map)
     }
@@ -220,7 +220,7 @@ impl Office {
 pub(super) struct Heard(Vec<Session>);
 
 impl Heard {
-    /// Asks the leader: that there is one means that most voters are there.
+    /// Fetches the sessions from the leader, whose existence implies a quorum.
     pub(super) async fn from(region: &GatewayRegion) -> anyhow::Result<Heard> {
         let sessions = region.remote.sessions().await;
         let sessions = sessions.context(
@@ -235,7 +235,7 @@ impl Heard {
             .find(|session| session.node == *node && session.alive)
     }
 
-    /// Refuses while a voter beside `node` is away: its copy of the catalog may be the only other one that is whole.
+    /// Fails while a voter other than `node` is down: its copy of the catalog may be the only other complete one.
     pub(super) fn ensure_other_voters(&self, map: &RegionMap, node: &NodeId) -> anyhow::Result<()> {
         for voter in map.voters().filter(|voter| voter.id != *node) {
             ensure!(
@@ -248,7 +248,7 @@ impl Heard {
     }
 }
 
-/// Writes a token for its owner alone.
+/// Writes a token to a file that only its owner can read.
 pub(super) fn hand_out(identity: &Identity, out: &Path) -> anyhow::Result<()> {
     identity.save(out)?;
     say(&format!(

@@ -14,7 +14,7 @@ use crate::cli::OfficeOptions;
 use crate::commands::region::office::Office;
 use crate::table::{print_table, say};
 
-/// Says what may be lost, asks, and has the region go on from one zone.
+/// Warns of possible data loss, asks for confirmation, and reduces the region to its surviving zone.
 pub(super) async fn survive(
     layout: &Layout,
     config: &Config,

@@ -1,4 +1,4 @@
-//! `region create` and `region token`: what needs no server.
+//! `region create` and `region token`: the commands that need no running server.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! One look at a member: what the catalog says of its cluster at one moment.
+//! A snapshot of the catalog's records about a member's cluster.
 
 use quorate_base::{Epoch, Revision, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Stored, key_of, retry};
@@ -59,7 +59,7 @@ impl Assignment {
         Ok(None)
     }
 
-    /// The keys whose changes a member acts on at once. They include all that [`Look::is_current`] compares.
+    /// The keys whose changes a member acts on at once. They include all that [`Assignment::is_current`] compares.
     pub(super) fn inputs(&self) -> Vec<String> {
         vec![
             key_of::<Cluster>(&self.stored.id),
@@ -69,7 +69,7 @@ impl Assignment {
         ]
     }
 
-    /// Whether another look would find the same.
+    /// Whether this snapshot still matches the catalog.
     pub(super) fn is_current(&self, catalog: &Catalog) -> bool {
         let view = catalog.view();
         let groups = [
@@ -106,9 +106,8 @@ impl Assignment {
         self.stored.record.is_writer(&self.name)
     }
 
-    /// The list that engines give to clients that ask for the cluster's members: the writer first, then those that read,
-    /// each with what
-    /// its resource id ends in. Nothing while nobody writes.
+    /// The list that engines give to clients that ask for the cluster's members: the writer first, then the readers, each with
+    /// its resource id's suffix. Empty while there is no writer.
     pub(super) fn members_told(&self) -> String {
         let cluster = self.cluster();
         let Some(writer) = &cluster.writer else {
@@ -128,7 +127,7 @@ impl Assignment {
             .join(",")
     }
 
-    /// The settings of the cluster's group under those of the member's.
+    /// The cluster's parameter group, overridden by the member's.
     pub(super) fn groups(&self) -> ParameterGroup {
         merge_groups(self.cluster_group.as_ref(), self.member_group.as_ref())
     }
@@ -171,8 +170,8 @@ impl Assignment {
             .map_err(|e| StepError::Configuration(e.to_string()))
     }
 
-    /// Changes the cluster's record, with the endpoints that follow from it; nothing where `change` gives none. Reads anew
-    /// and tries again when another writer came first.
+    /// Changes the cluster's record, with the endpoints that follow from it; nothing where `change` gives none. Rereads and
+    /// retries on a write conflict.
     pub(super) async fn change(
         &self,
         host: &AuroraHost,

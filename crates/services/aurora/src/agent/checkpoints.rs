@@ -18,7 +18,7 @@ use crate::decide::checkpoint::{Backlog, has_successor, is_checkpoint_due};
 
 /// The pause between two polls.
 const PAUSE: Duration = Duration::from_secs(3);
-/// The pause before the first one. A promoted reader has many pages to write, and its clients are just coming back.
+/// The delay before the first poll. A promoted reader has many pages to write, and its clients are just coming back.
 const FIRST_PAUSE: Duration = Duration::from_secs(5);
 /// A user who sets this parameter gets the engine's own schedule.
 const OWN_SCHEDULE: &str = "checkpoint_timeout";

@@ -8,7 +8,8 @@ use super::engine::{Part, Server};
 use super::member::Member;
 
 impl Member {
-    /// A region that was down may have missed a failover. True if it has just asked: the records may be others now.
+    /// A region that was down may have missed a failover. True if it has just queried the other regions: the records may have
+    /// changed.
     pub(super) async fn asks_other_regions(
         &mut self,
         assignment: &Assignment,

@@ -1,4 +1,4 @@
-//! The driver of one member: looks, asks what is next, does it, until the member is gone.
+//! The reconcile loop of one member: reads the state, decides the next step and executes it, until the member is gone.
 
 use quorate_control::{Driven, Progress, QUEUED, Turn, Work};
 use quorate_rds::agent::StepError;
@@ -19,7 +19,7 @@ impl Driven for Member {
         if self.asleep.is_some() {
             return Ok(Progress::Asleep);
         }
-        // A look that ends before its step gives up its place in the queue.
+        // An iteration that returns before its step gives up its place in the queue.
         let mut turn = self.turn.take();
         self.notice_exit();
         let Some(assignment) = Assignment::at(&self.host.base.catalog, &self.resource_id)? else {
@@ -51,7 +51,7 @@ impl Driven for Member {
             return Ok(Progress::Waiting);
         }
         if !matches!(step, MemberStep::Supervise | MemberStep::Upgrade) {
-            // Something else has become of the data that it was for.
+            // The data has changed state, so the pending upgrade no longer applies.
             self.upgrading = None;
         }
         if !matches!(

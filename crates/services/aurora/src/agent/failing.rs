@@ -14,7 +14,7 @@ use crate::agent::member::Member;
 const FAILED_AFTER: Duration = Duration::from_secs(30);
 
 impl Member {
-    /// Takes note of a step that failed. Whoever waits for the member hears of it once nothing else came of any try for long.
+    /// Records a failed step. The member is reported as failed once all retries have failed for a while.
     pub(super) async fn note_failure(&mut self, error: &StepError) {
         let is_its_own = matches!(
             error,
@@ -27,7 +27,7 @@ impl Member {
         if since.elapsed() >= FAILED_AFTER
             && let Err(e) = self.say_failed(&error.to_string()).await
         {
-            // The next try that fails says it.
+            // The next failure retries the report.
             tracing::warn!(resource = %self.resource_id, error = %e, "a member's failure was not recorded");
         }
     }

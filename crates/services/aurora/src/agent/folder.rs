@@ -1,4 +1,4 @@
-//! A member's local folder: its seal and its certificates.
+//! A member's local folder: its encryption and its certificates.
 
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
@@ -21,7 +21,7 @@ impl Member {
         )
     }
 
-    /// Keeps seal and certificates as the catalog says.
+    /// Reconciles the folder's encryption and certificates with the catalog.
     pub(super) async fn keep_folder(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         if self.encrypted_folder.unlock().await? {
             self.gave_up = opened::read(self.paths.root())?;

@@ -1,4 +1,4 @@
-//! What Aurora's agent works with.
+//! The configuration and dependencies of Aurora's agent.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -19,7 +19,7 @@ use quorate_volume::{Layout, SegmentHost};
 use crate::agent::mount::MountState;
 use crate::mount::MountOrder;
 
-/// What Aurora's agent goes by.
+/// The configuration of Aurora's agent.
 #[derive(Debug, Clone)]
 pub struct AuroraConfig {
     /// The folder of this node's members: mount points, overlays, logs.
@@ -34,13 +34,13 @@ pub struct AuroraConfig {
     pub identity: PathBuf,
     /// Bytes of pages that a mount keeps in memory.
     pub cache_bytes: usize,
-    /// Bytes of its own pages with which a reader begins again over a newer view.
+    /// The overlay size at which a reader starts over on a newer view.
     pub overlay_bytes_max: u64,
     /// How long idle sessions may stay on a reader's replaced engine.
     pub drain_time: Duration,
 }
 
-/// The agent's surroundings.
+/// The agent's shared dependencies.
 pub struct AuroraHost {
     pub(super) config: AuroraConfig,
     /// Engines, account, certificates, catalog and lease are those of the agent for DB instances.
@@ -63,12 +63,12 @@ pub(super) struct MountHandle {
     pub(super) at: Option<Epoch>,
     pub(super) orders: mpsc::Sender<MountOrder>,
     pub(super) state: watch::Receiver<MountState>,
-    /// The layout that it was last told of.
+    /// The layout that was last sent to the mount.
     pub(super) told: Arc<Mutex<Option<Layout>>>,
 }
 
 impl AuroraHost {
-    /// Puts an agent's surroundings together.
+    /// Creates the agent's shared state.
     #[must_use]
     pub fn new(
         config: AuroraConfig,

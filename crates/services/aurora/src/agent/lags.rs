@@ -12,9 +12,9 @@ use crate::agent::assignment::Assignment;
 use crate::agent::host::AuroraHost;
 
 const ASK_EVERY: Duration = Duration::from_secs(1);
-/// The driver waits this long, and a failover with it.
+/// The timeout for a lag query, which blocks the driver and so any failover.
 const ANSWER_WAIT: Duration = Duration::from_millis(100);
-/// One late answer does not take a reader out of a proxy's pool.
+/// How long a lag value is cached, so that one late reply does not remove a reader from a proxy's pool.
 const KEPT_FOR: Duration = Duration::from_secs(12);
 
 /// The last known lags in milliseconds, by DB instance identifier.
@@ -22,7 +22,7 @@ const KEPT_FOR: Duration = Duration::from_secs(12);
 pub(super) struct Lags(BTreeMap<String, (u64, Instant)>);
 
 impl Lags {
-    /// Asks the nodes of those readers whose figure is not fresh.
+    /// Queries the nodes of the readers whose cached lag is stale.
     pub(super) async fn refresh(&mut self, host: &AuroraHost, assignment: &Assignment) {
         self.0.retain(|_, (_, at)| at.elapsed() < KEPT_FOR);
         let mut asking = JoinSet::new();
@@ -55,7 +55,7 @@ impl Lags {
         }
     }
 
-    /// Adds them to [`Look::members_told`]. ProxySQL takes only members with a lag above 0 for readers.
+    /// Adds the lags to [`Assignment::members_told`]. ProxySQL takes only members with a lag above 0 for readers.
     pub(super) fn added_to(&self, members: &str) -> String {
         let with_lag = |member: &str| match member
             .split_once(' ')

@@ -1,4 +1,4 @@
-//! One member as its agent holds it: mount, engine, and what was noticed of both.
+//! The agent's state for one member: its mount, its engine, and observations of both.
 
 use std::sync::Arc;
 
@@ -26,9 +26,9 @@ use crate::agent::storage::StorageWatch;
 use crate::agent::succession::Succession;
 use crate::decide::member::{EngineFacts, MemberFacts, MountFacts};
 
-/// How long an engine may take to stop in order.
+/// The timeout for an engine's clean shutdown.
 pub(super) const STOP_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
-/// Pause before the next mount after one that ended by itself, or that no engine started over.
+/// The backoff before remounting, after a mount exited or no engine started on it.
 const REST: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// A mount, and what it was made for.
@@ -40,7 +40,7 @@ pub(super) struct Mount {
     pub(super) moving: Option<Moving>,
 }
 
-/// A member and what its driver keeps in mind between two looks.
+/// A member, with the state that its driver keeps between polls.
 pub(super) struct Member {
     pub(super) host: Arc<AuroraHost>,
     pub(super) resource_id: String,
@@ -49,10 +49,10 @@ pub(super) struct Member {
     pub(super) certificates: Certificates,
     pub(super) mount: Option<Mount>,
     pub(super) engine: Option<Engine>,
-    /// Where those two lie.
+    /// The slot that holds the mount and the engine.
     pub(super) slot: Slot,
     pub(super) succession: Succession,
-    /// The way to a source in another region.
+    /// The relay to a replication source in another region.
     pub(super) relay: Option<Relay>,
     /// The replication slot of a writer that follows a DB instance.
     pub(super) source_slot: Option<String>,
@@ -64,13 +64,13 @@ pub(super) struct Member {
     pub(super) gave_up: Option<Epoch>,
     /// Whether roles and first database are known to be there.
     pub(super) bootstrapped: bool,
-    /// Whether a reader has what was acknowledged when it was mounted, by its view or by the writer's log.
+    /// Whether a reader has all writes acknowledged before it was mounted, from its view or the writer's log.
     pub(super) is_current: bool,
-    /// Whether its view was found without a writer: it may have what the next writer cuts off.
+    /// Whether its view was opened without a writer, and so may include records that the next writer truncates.
     pub(super) is_alone: bool,
     /// The cluster's `unrepeatable_at` when a reader got its view.
     pub(super) view_follows: Option<UnixMillis>,
-    /// Whether a writer has logged such a statement, and the catalog does not say so yet.
+    /// Whether a writer has logged a statement that readers cannot replay, and the catalog does not say so yet.
     pub(super) has_unrepeatable: bool,
     /// Since when a reader does not stream though it could.
     pub(super) silent_since: Option<Instant>,
@@ -79,20 +79,20 @@ pub(super) struct Member {
     pub(super) quota: Option<Quota>,
     /// Set while a serverless engine runs.
     pub(super) meter: Option<Meter>,
-    /// The look that found it asleep.
+    /// The catalog snapshot in which the member was found paused.
     pub(super) asleep: Option<Assignment>,
     /// The writer's observations of its volume's log.
     pub(super) storage: StorageWatch,
     /// Since when its engine has not come up, whatever was tried.
     pub(super) failing_since: Option<Instant>,
-    /// The parameters that its engine does not start with.
+    /// The parameters that are withheld because its engine fails to start with them.
     pub(super) withheld: Withheld,
-    /// No mount is tried before, as the last one was of no use.
+    /// The end of the backoff after a failed mount.
     rest_until: Option<Instant>,
     /// An upgrade to another major version that is under way here, and the statistics that follow it.
     pub(super) upgrading: Option<Upgrading>,
     pub(super) analyzing: Option<Analyzing>,
-    /// Rings when a step of these is over.
+    /// Notified when a step of the upgrade or of its statistics finishes.
     pub(super) bell: Arc<Notify>,
     /// Its place in the node's queue, while it waits there.
     pub(super) turn: Option<Turn>,
@@ -162,7 +162,7 @@ impl Member {
         Some(self.mount.as_ref()?.process.state().borrow().clone())
     }
 
-    /// Waits until the mount is there, or has ended; from what it is at the moment.
+    /// Waits until the mount changes from its current state: it becomes ready, or exits.
     pub(super) fn mount_changed(&self) -> impl Future<Output = ()> + use<> {
         let state = self.mount.as_ref().map(|mount| mount.process.state());
         async move {
@@ -201,8 +201,8 @@ impl Member {
         self.drop_engine();
     }
 
-    /// Takes note of a volume that was opened at this epoch by an earlier life of this node, whose disk may have been lost
-    /// with what it had noted itself.
+    /// Detects that an earlier incarnation of this node opened the volume at this epoch. The node's own record of that may have
+    /// been lost with its disk.
     pub(super) fn notice_opened(&mut self, assignment: &Assignment) {
         let cluster = assignment.cluster();
         let has_opened = self.mount.as_ref().is_some_and(|mount| mount.at.is_some());
@@ -252,7 +252,7 @@ impl Member {
         }
     }
 
-    /// Whether a reader's engine is of another major version than the cluster by now: it is made anew beside the writer.
+    /// Whether a reader's major version differs from the cluster's, so that the reader must be rebuilt.
     fn is_of_another_version(&self, assignment: &Assignment) -> bool {
         let recorded = &assignment.cluster().settings.engine_version;
         let mut engine = self.engine.iter();
@@ -320,7 +320,7 @@ impl Member {
         true
     }
 
-    /// A process that waits for one of its files cannot be killed: the mount has to be gone before.
+    /// Kills the engine. A process blocked in FUSE I/O cannot be killed, so the mount must end first.
     async fn kill_engine(&mut self) {
         if let Some(engine) = &self.engine {
             engine.server.process().kill().await;
@@ -357,17 +357,17 @@ impl Member {
         self.silent_since = None;
     }
 
-    /// Has the next mount wait a while.
+    /// Starts the backoff before the next mount.
     pub(super) fn rest(&mut self) {
         self.rest_until = Some(Instant::now() + REST);
     }
 
-    /// Whether a mount has just been of no use: the next one would be, too.
+    /// Whether the backoff after a failed mount is still running.
     pub(super) fn rests(&self) -> bool {
         self.rest_until.is_some_and(|until| until > Instant::now())
     }
 
-    /// Sends what is seen of the member with the next renewal; at once when it cannot wait.
+    /// Sends the member's report with the next lease renewal, or at once if it is urgent.
     pub(super) fn tell(&mut self, report: AuroraMemberReport) {
         let urgent = report.engine != self.report.engine
             || report.epoch != self.report.epoch

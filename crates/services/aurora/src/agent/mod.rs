@@ -1,6 +1,6 @@
 //! A node's part in Aurora: keeps the segments that are placed on it, mounts volumes, runs the engines of members.
 //!
-//! Decides nothing about who writes: the record says so, and the volume's segments refuse whoever is not meant.
+//! Does not choose the writer: the catalog's record does, and the volume's segments fence all others.
 
 mod assignment;
 mod backup;

@@ -1,6 +1,6 @@
 //! A mount process, as its agent holds it.
 //!
-//! Invariant: nothing of it outlives [`MountProcess`]: its standard input closes, which it ends at.
+//! Invariant: the process does not outlive [`MountProcess`]: it exits when its standard input closes.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -26,22 +26,22 @@ const END_TIMEOUT: Duration = Duration::from_secs(5);
 
 const ENDED: &str = "the mount process has ended";
 
-/// What a mount process has told so far.
+/// The state that a mount process has reported.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct MountState {
-    /// Where the opening of the volume stands.
+    /// The progress of opening the volume.
     pub(super) opening: Option<String>,
-    /// What the volume held when it was mounted; none before.
+    /// The volume's LSN when it was mounted; none until then.
     pub(super) mounted: Option<Lsn>,
-    /// How the volume stands, from a writer.
+    /// The volume's status, which only a writer reports.
     pub(super) volume: Option<VolumeStatus>,
-    /// When it told so, from the start of the process.
+    /// When that status was reported, relative to the process's start.
     pub(super) volume_at: Duration,
-    /// Bytes of a reader's own pages.
+    /// The size of a reader's overlay.
     pub(super) overlay_bytes: u64,
     /// The number and result of the newest step that is done.
     done: Option<(u64, Result<(), String>)>,
-    /// Why it is over.
+    /// Why the mount ended.
     pub(super) ended: Option<String>,
 }
 
@@ -102,14 +102,14 @@ impl MountProcess {
         }
     }
 
-    /// Kills the process, as a crash would. The mount stays, and gives errors to whoever uses it, until it is taken away.
+    /// Kills the process, as a crash would. The mount stays, and gives errors to whoever uses it, until it is unmounted.
     pub(super) fn crash(&mut self) {
         if let Err(e) = self.child.start_kill() {
             tracing::warn!(error = %e, "a mount process cannot be killed");
         }
     }
 
-    /// Takes the mount away. No engine may run on it any more.
+    /// Unmounts the volume. No engine may run on it any more.
     pub(super) async fn end(mut self) {
         // Its standard input closes when the last sender of orders goes; the signal does not wait for those.
         let pid = self.child.id().and_then(|pid| i32::try_from(pid).ok());

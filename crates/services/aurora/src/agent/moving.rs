@@ -1,4 +1,4 @@
-//! Keeps a running reader on a recent view of the volume, so that its own pages stay few.
+//! Keeps a running reader on a recent view of the volume, so that its overlay stays small.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -14,19 +14,19 @@ use crate::agent::engine::Server;
 use crate::agent::member::Member;
 use crate::mount::MountStep;
 
-/// Growth of the own pages at which a reader moves, unless `aurora_overlay_bytes` asks for less.
+/// The overlay growth at which a reader moves to a newer view, unless `aurora_overlay_bytes` asks for less.
 const GROWTH_BYTES_MAX: u64 = 256 << 20;
 /// A reader also moves this often, because segments keep old versions for its view.
 const MOVE_EVERY: Duration = Duration::from_secs(30);
 /// A reader that could not move for this long counts as stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(300);
 
-/// The moves of one mount.
+/// The state of one mount's moves to newer views.
 pub(super) struct Moving {
     under_way: JoinSet<Result<(), StepError>>,
     tried: Instant,
     moved: Instant,
-    /// The least that the own pages took since the last try.
+    /// The overlay's smallest size since the last attempt.
     least_bytes: u64,
 }
 

@@ -1,7 +1,7 @@
 //! The last epoch at which this node opened a volume for writing, on disk.
 //!
-//! Invariant: it is there before the volume is opened. A node that restarts finds it and asks for the next epoch: no volume
-//! is opened twice at one.
+//! Invariant: the epoch is persisted before the volume is opened. A node that restarts finds it and asks for the next epoch: no
+//! volume is opened twice at one epoch.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -26,7 +26,7 @@ pub(super) fn write(folder: &Path, epoch: Epoch) -> Result<(), EngineError> {
     write().map_err(EngineError::io(format!("write {}", path.display())))
 }
 
-/// What was noted last.
+/// Reads the last recorded epoch.
 pub(super) fn read(folder: &Path) -> Result<Option<Epoch>, EngineError> {
     let path = folder.join(NAME);
     let failed = || EngineError::io(format!("read {}", path.display()));

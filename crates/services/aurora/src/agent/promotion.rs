@@ -40,7 +40,7 @@ impl Member {
         if let Some(moving) = &mut mount.moving {
             moving.stop().await;
         }
-        // It waits for a write quorum, however long. The driver goes on looking meanwhile.
+        // This step waits for a write quorum without a timeout. The driver keeps polling meanwhile.
         let seal = MountStep::Seal(VolumeEpoch(assignment.epoch().0), layout);
         mount.process.steps().begin(seal).await.map(drop)
     }

@@ -1,8 +1,8 @@
-//! An engine that reads: over a view of the volume, with the writer's log from there on.
+//! A reader: an engine that runs on a view of the volume, and replays the writer's log from there.
 //!
-//! A new writer goes on in the same log. So a reader follows it without being made anew; only one that cannot get the log
-//! that it needs is, or one that began without a writer. While the volume takes no writes it goes by its view alone,
-//! whether there is a writer or not.
+//! A new writer continues the same log, so a reader follows it without a rebuild. A reader is rebuilt only if it cannot get the
+//! log that it needs, or if it started without a writer. While the volume is unwritable, a reader serves from its view alone,
+//! with or without a writer.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,12 +21,12 @@ use crate::agent::engine::{Part, Server, Stop};
 use crate::agent::member::Member;
 use crate::agent::writer::forget_slots;
 
-/// How long a reader may be without a stream from a writer that serves before it is made anew.
+/// How long a reader may fail to stream from a serving writer before it is rebuilt.
 pub(super) const STREAM_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Member {
-    /// Starts an engine over the view. Where none starts, the next one gets another view: segments that were restarted
-    /// know of old moments only, and may have shown one from before there was a whole database.
+    /// Starts an engine on the view. If that fails, the next attempt gets a new view: restarted segments may report an old LSN,
+    /// from before the database was complete.
     pub(super) async fn start_reader(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         let part = Part::Reads(writer_address(assignment));
         self.source_slot = None;
@@ -39,7 +39,7 @@ impl Member {
         started
     }
 
-    /// One round of looking after it.
+    /// Runs one round of supervising a reader.
     pub(super) async fn supervise_reader(
         &mut self,
         assignment: &Assignment,
@@ -133,8 +133,8 @@ impl Member {
         Ok(Progress::Done)
     }
 
-    /// An engine that applies nothing, as whom it follows was given more of something than it has, starts again with as much.
-    /// True when it has ended.
+    /// Stops an engine whose replay is blocked by a higher limit on its source, so that it restarts with that limit. True if it
+    /// was stopped.
     pub(super) async fn leaves_as_outgrown(
         &mut self,
         assignment: &Assignment,
@@ -151,8 +151,8 @@ impl Member {
         Ok(true)
     }
 
-    /// While the volume takes no writes and there is nobody to follow. It stays as it is, for a newer view has nothing more;
-    /// one that stands on an old moment begins again.
+    /// Supervises a reader while the volume is unwritable and there is no writer to follow. It keeps its view, since a newer one
+    /// has no more data. A reader on a stale view starts over.
     async fn read_alone(
         &mut self,
         assignment: &Assignment,
@@ -170,7 +170,7 @@ impl Member {
         Ok(Progress::Done)
     }
 
-    /// Tells the catalog that it answers, and keeps its parameters.
+    /// Reports to the catalog that the reader serves queries, and reconciles its parameters.
     async fn keep_reading(
         &mut self,
         assignment: &Assignment,
@@ -203,7 +203,8 @@ impl Member {
         self.overlay_bytes() > self.host.config.overlay_bytes_max && !self.has_moved_lately()
     }
 
-    /// Sessions go first while the disk has room. Own pages never outgrow the reader's files.
+    /// Whether the reader keeps running for its sessions, which have priority while the disk has space. The overlay never
+    /// outgrows the reader's files.
     async fn stays_for_clients(&self, server: &Server) -> Result<bool, StepError> {
         Ok(self.has_disk_space() && server.cluster.has_clients().await?)
     }
@@ -213,8 +214,8 @@ impl Member {
             .is_some_and(|disk| disk.has_space_to_lead() && disk.free_bytes > self.overlay_bytes())
     }
 
-    /// A reader whose own pages take much room begins again over a newer view, which has them. One after the other does, for
-    /// the sake of those who read, until a reader takes twice as much as it should. True when this one has ended.
+    /// Restarts a reader with a large overlay on a newer view, which has those pages. Readers restart one at a time to keep reads
+    /// available, unless an overlay reaches twice its limit. True if this reader was stopped.
     async fn leave_for_a_newer_view(&mut self, assignment: &Assignment) -> Result<bool, StepError> {
         let bytes = self.overlay_bytes();
         let cannot_wait = bytes / 2 > self.host.config.overlay_bytes_max;
@@ -236,7 +237,7 @@ impl Member {
         Ok(true)
     }
 
-    /// A reader that gets no stream from a writer that serves lacks log that is gone: it begins again over a newer view.
+    /// Restarts a reader on a newer view if it cannot stream from a serving writer: the log that it needs is gone.
     async fn watch_stream(&mut self, assignment: &Assignment) -> Result<Progress, StepError> {
         let now = Instant::now();
         let since = *self.silent_since.get_or_insert(now);
@@ -252,12 +253,12 @@ impl Member {
     }
 }
 
-/// Where the writer is followed, once it serves at the present epoch and while its node is not silent.
+/// The writer's replication address, once it serves at the present epoch and while its node is not silent.
 fn writer_address(assignment: &Assignment) -> Option<SocketAddr> {
     address_of_writer(assignment.cluster())
 }
 
-/// Where a cluster's writer is followed, as above.
+/// The replication address of a cluster's writer, while it serves at the current epoch and its node responds.
 pub(super) fn address_of_writer(cluster: &Cluster) -> Option<SocketAddr> {
     cluster
         .writer_member()

@@ -1,4 +1,4 @@
-//! The writer of a replica cluster: it writes its volume with what another cluster's writer logs, and takes no writes.
+//! The writer of a replica cluster: it replicates another cluster's writer into its own volume, and rejects client writes.
 //!
 //! It follows that writer wherever it goes. A promotion restarts the engine, except on a green side and in a global cluster.
 
@@ -64,8 +64,8 @@ impl Member {
             && engine.is_some_and(|engine| replicates(engine.part))
     }
 
-    /// Keeps the writer's engine at the writer of the cluster that it follows, and says how it stands. None where it takes
-    /// writes itself.
+    /// Keeps the engine replicating from the source cluster's writer, and returns the replication status. None if the engine
+    /// accepts writes itself.
     pub(super) async fn follow_source(
         &mut self,
         assignment: &Assignment,
@@ -90,7 +90,7 @@ impl Member {
         Ok(Some(following))
     }
 
-    /// Where the writer of another cluster, or the primary of a DB instance, is followed.
+    /// The replication address of another cluster's writer, or of a DB instance's primary.
     async fn writer_of(
         &mut self,
         assignment: &Assignment,

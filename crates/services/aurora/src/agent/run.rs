@@ -12,8 +12,8 @@ use crate::agent::host::AuroraHost;
 use crate::agent::member::Member;
 use crate::agent::{backup, transfer, trial, volumes};
 
-/// Drives this node's members until `stop`; then stops their engines in order. What it does with a member's files waits for
-/// segments, some of them on this very node: it needs threads of its own.
+/// Drives this node's members until `stop`; then stops their engines cleanly. Its I/O on a member's files blocks on segments,
+/// some of them on this very node: it needs threads of its own.
 pub async fn run_agent(host: Arc<AuroraHost>, stop: CancellationToken) {
     if let Err(e) = host.base.account.make_private_dir(&host.config.folder) {
         tracing::error!(error = %e, "the folder for cluster members cannot be created");
@@ -43,7 +43,7 @@ pub async fn run_segments(host: Arc<AuroraHost>) {
         host.segments.clone().run_upkeep(),
         volumes::run(host.clone()),
         transfer::run(host.clone()),
-        // Behind the one that makes the folder of files on their way.
+        // Must come after the task that creates the transfers folder.
         backup::run(host.clone()),
         trial::run(host.clone()),
     );

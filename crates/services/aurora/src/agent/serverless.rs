@@ -24,7 +24,7 @@ use crate::decide::capacity::Demand;
 const MEASURE_EVERY: Duration = Duration::from_secs(1);
 /// The time for gateways to learn of a pause, and for a connection that they let through before to log in.
 const DRAIN: Duration = Duration::from_secs(1);
-/// Longer than a mount keeps records that nobody syncs.
+/// Longer than a mount buffers unsynced records.
 const SETTLE_EVERY: Duration = Duration::from_millis(100);
 const SETTLE_WITHIN: Duration = Duration::from_secs(3);
 
@@ -168,7 +168,7 @@ impl Member {
             })
     }
 
-    /// One step towards sleep, or one look during it.
+    /// Takes one step towards pausing the member, or polls it while it is paused.
     pub(super) async fn pause(&mut self, assignment: &Assignment) -> Result<Progress, StepError> {
         if assignment.member().state == MemberState::Running
             && let (Some(server), Some(meter)) = (self.server(), &mut self.meter)
@@ -192,7 +192,7 @@ impl Member {
                     .await?;
                 return self.resume(assignment).await;
             }
-            // Any change since this look may have been a resume, with a client behind it.
+            // Any change since this snapshot may have been a resume, with a client behind it.
             let unchanged = |cluster: &_, at: &records::At<'_>| {
                 records::member_falls_asleep(cluster, at)
                     .filter(|_| cluster == assignment.cluster())

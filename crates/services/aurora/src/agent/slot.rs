@@ -22,7 +22,7 @@ impl Slot {
         }
     }
 
-    /// Tells its mount and its engine from all others. A writer drops a follower when another one comes with the same id.
+    /// A unique name for the slot's mount and engine. A writer drops a follower when another one comes with the same id.
     pub(super) fn name(self, resource_id: &str) -> String {
         match self {
             Slot::First => resource_id.to_owned(),
@@ -43,7 +43,7 @@ impl Member {
         slot.folder(self.paths.root()).join("data")
     }
 
-    /// The file that takes what a reader writes itself.
+    /// The overlay file, which holds a reader's local writes.
     pub(super) fn overlay(&self, slot: Slot) -> PathBuf {
         slot.folder(self.paths.root()).join("overlay")
     }

@@ -1,4 +1,4 @@
-//! The steps of a member, one function each. Each may be cut short anywhere and done again.
+//! The steps of a member, one function each. Each may be interrupted anywhere and retried.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -87,7 +87,7 @@ impl Member {
         self.report_state(assignment, state, Some(detail));
     }
 
-    /// The member is in no record, or placed elsewhere. Only when a quorum confirms that is what it left here removed.
+    /// Removes the local files of a member that was deleted or placed elsewhere, once a quorum read confirms that.
     pub(super) async fn leave_when_gone(&mut self) -> Result<Progress, StepError> {
         let clusters = self.host.base.catalog.list::<Cluster>().await?;
         let node = &self.host.base.config.node;
@@ -105,7 +105,7 @@ impl Member {
 
     async fn remove(&mut self) -> Result<(), StepError> {
         self.end_all(Stop::AtOnce).await;
-        // An earlier life of this node may have left one.
+        // An earlier incarnation of this node may have left a stale mount.
         take_away(&self.paths.data());
         self.clear_slot(Slot::Second);
         self.paths.remove_all()?;
@@ -125,7 +125,7 @@ impl Member {
         Ok(Progress::Waiting)
     }
 
-    /// Ends what is left of the writer, and says so: the controller names another one, or another epoch.
+    /// Stops the writer's remaining processes and reports that. The controller then assigns another writer or epoch.
     pub(super) async fn give_up(&mut self, assignment: &Assignment) {
         let why = self.mount_state().and_then(|state| state.ended);
         let why = why.unwrap_or_else(|| String::from("the database engine has ended"));
@@ -154,8 +154,8 @@ impl Member {
             .await
     }
 
-    /// Puts on record that the volume is opened at this epoch. False if it was before, or another member writes by now: the
-    /// next look sees that.
+    /// Records that the volume is opened at this epoch. False if the epoch was already used or another member is the writer; the
+    /// next poll sees that.
     pub(super) async fn claim_epoch(&self, assignment: &Assignment) -> Result<bool, StepError> {
         opened::write(self.paths.root(), assignment.epoch())?;
         assignment
@@ -163,8 +163,8 @@ impl Member {
             .await
     }
 
-    /// Segments that were restarted know of an old moment to be complete. Beside a writer that runs its log leads on from
-    /// there, and nobody is led here before it does.
+    /// Mounts a reader's view. Restarted segments may report an old LSN as complete. With a running writer, the reader catches up
+    /// from its log, and gets no clients before it streams.
     async fn mount_reader(&mut self, assignment: &Assignment) -> Result<Progress, StepError> {
         let alone = !assignment.cluster().writer_runs();
         let mode = MountMode::Reader {
@@ -215,7 +215,7 @@ impl Member {
     ) -> Result<Mount, StepError> {
         let base = &self.host.base;
         let mountpoint = self.mountpoint(slot);
-        // An earlier life of this node may have left one.
+        // An earlier incarnation of this node may have left a stale mount.
         take_away(&mountpoint);
         std::fs::create_dir_all(&mountpoint)
             .map_err(quorate_engines::EngineError::io("make a mount point"))?;
@@ -307,8 +307,8 @@ impl Member {
         Ok(())
     }
 
-    /// Waits until the volume takes no writes and its writer does not run: what a reader was to follow from an old moment
-    /// does not come.
+    /// Waits until the volume is unwritable and its writer is down. A reader on a stale view then cannot get the log that it
+    /// waits for.
     async fn writer_is_gone(&self, assignment: &Assignment) {
         let catalog = &self.host.base.catalog;
         let mut bell = catalog.view().subscribe();

@@ -1,7 +1,7 @@
 //! Notices that a volume takes no writes: records wait, and VDL stands still.
 //!
-//! Where four segments have what a quorum has says nothing: they always do. Only time tells a group that lacks segments from
-//! one whose records are on their way.
+//! Segment positions alone cannot show this: four segments always have the quorum's LSN. Only elapsed time distinguishes a group
+//! without a quorum from one with records in flight.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use quorate_rds::clusters::model::{STORAGE_DETAIL, few_segments};
 use quorate_volume::VolumeStatus;
 use quorate_volume::protocol::{GroupIndex, Lsn};
 
-/// How long VDL may stand still below a record. An open unit of writes is closed sooner, and a slow disk is slow by less.
+/// How long VDL may stall while records are pending. Open write units and slow disks cause shorter delays.
 const STALL: Duration = Duration::from_secs(3);
 
-/// What was seen of a volume's log.
+/// Detects stalls of a volume's log.
 #[derive(Debug, Default)]
 pub(super) struct StorageWatch {
     /// A VDL above which records wait, and when it was first seen so.
@@ -22,7 +22,7 @@ pub(super) struct StorageWatch {
 }
 
 impl StorageWatch {
-    /// Takes a look. A sentence for the cluster's detail while the volume takes no writes.
+    /// Checks the status. Returns a message for the cluster's status detail while the volume is unwritable.
     pub(super) fn poll(&mut self, status: &VolumeStatus, now: Instant) -> Option<String> {
         if status.last <= status.vdl {
             self.waits = None;
@@ -47,7 +47,7 @@ fn sentence(status: &VolumeStatus) -> String {
     }
 }
 
-/// The group in which some segments have what a write quorum has not.
+/// The group with records that have reached some segments, but no write quorum.
 fn stuck(status: &VolumeStatus) -> Option<GroupIndex> {
     let mut groups = status.groups.iter();
     let stuck = groups.find(|group| group.copies.iter().any(|copy| copy.scl > group.complete));

@@ -118,7 +118,7 @@ impl Member {
         self.slot != slot
     }
 
-    /// Whether a full overlay is left to a successor. A serverless member's capacity has no room for two engines.
+    /// Whether a full overlay is left to a successor. A serverless member's capacity is too small for two engines.
     pub(super) async fn can_have_successor(
         &self,
         assignment: &Assignment,
@@ -244,7 +244,7 @@ impl Member {
         Ok(following.streams)
     }
 
-    /// The two change places. The next round tells the catalog, and so the endpoints.
+    /// Swaps the serving engine and its sibling. The next round updates the catalog, and so the endpoints.
     async fn switch_to(&mut self, assignment: &Assignment, sibling: &mut Sibling) {
         tracing::info!(member = %assignment.name(), took = ?sibling.since.elapsed(), "the reader's successor takes the new connections");
         let successor = std::mem::replace(&mut sibling.engine, self.engine.take());
@@ -324,7 +324,7 @@ impl Member {
         }
         self.host.mounts().remove(&slot.name(&self.resource_id));
         sibling.mount.process.end().await;
-        // A process that waits for one of its files dies only once the mount is gone.
+        // A process blocked in FUSE I/O dies only once the mount is gone.
         if let Some(engine) = &sibling.engine {
             engine.server.process().kill().await;
         }

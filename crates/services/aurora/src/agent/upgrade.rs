@@ -1,9 +1,10 @@
-//! Bringing a cluster's data to another major version. The copy grows in the volume itself, so any writer can go on from there.
+//! Major version upgrade of a cluster's data. The upgraded copy is built in the volume itself, so any writer can continue from
+//! there.
 //!
 //! Invariants
-//! - The present data stays as it is until the catalog says that the copy counts.
-//! - That transaction hands out the next epoch: the copy takes the place of the data as the volume is opened at that, or at a
-//!   later one (see `upgraded`).
+//! - The current data is untouched until the catalog commits the upgraded copy.
+//! - That transaction allocates the next epoch. The copy replaces the data when the volume is opened at that epoch or a later one
+//!   (see `upgraded`).
 
 use quorate_backup::end_chain;
 use quorate_base::UnixMillis;
@@ -73,7 +74,7 @@ impl Member {
         }
     }
 
-    /// Has an empty copy made for the later version, and the data checked against it.
+    /// Starts creating an empty copy for the target version, and checking the data's compatibility with it.
     async fn begin_check(
         &mut self,
         assignment: &Assignment,
@@ -93,7 +94,7 @@ impl Member {
         Ok(())
     }
 
-    /// Stops the server, and has its data brought over. Readers serve what they have.
+    /// Stops the server, and starts upgrading its data. Readers keep serving their current data.
     async fn begin_change(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         if let Some(upgrading) = &self.upgrading {
             upgrading.before_stop().await?;
@@ -112,7 +113,7 @@ impl Member {
         Ok(())
     }
 
-    /// One round of an upgrade while nobody writes.
+    /// Runs one round of an upgrade while the writer's server is stopped.
     pub(super) async fn go_on_upgrading(
         &mut self,
         assignment: &Assignment,
@@ -138,7 +139,7 @@ impl Member {
         Ok(Progress::Done)
     }
 
-    /// The moment from which on the copy counts. No log leads from one version to the other, so that of before ends.
+    /// The upgrade's commit point. Log cannot be replayed across versions, so the earlier log chain ends.
     async fn declare_upgraded(&self, assignment: &Assignment) -> Result<(), StepError> {
         let base = &self.host.base;
         let resource_id = &assignment.cluster().resource_id;
@@ -177,7 +178,7 @@ impl Member {
         Ok(declared.await?)
     }
 
-    /// Puts an upgraded copy in its place if the catalog says that it counts, and removes what is left of others.
+    /// Swaps in an upgraded copy that the catalog has committed, and removes the remains of others.
     pub(super) async fn settle_upgrade(&self, assignment: &Assignment) -> Result<(), StepError> {
         if self.settle(assignment.cluster().upgrades.last).await? {
             tracing::info!(member = %assignment.name(), "the upgraded copy has replaced the cluster's data");
@@ -194,7 +195,7 @@ impl Member {
             .map_err(EngineError::io("settle an upgrade"))
     }
 
-    /// The earlier version goes on, and an event says why.
+    /// Abandons the upgrade: the earlier version keeps running, and an event gives the reason.
     async fn give_up_upgrade(
         &mut self,
         assignment: &Assignment,
@@ -219,7 +220,7 @@ impl Member {
         Ok(())
     }
 
-    /// Statistics follow while clients work; from the start again when that is cut short.
+    /// Rebuilds optimizer statistics while clients work, and starts over if interrupted.
     pub(super) async fn keep_statistics(
         &mut self,
         assignment: &Assignment,
@@ -249,7 +250,7 @@ impl Member {
     }
 }
 
-/// The record, if this member still writes at its epoch: a node that was paused has no say in what its successor does.
+/// The record, if this member still writes at its epoch: a node that was paused must not interfere with its successor.
 fn written_by(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     let writes = cluster.is_writer(at.member) && cluster.epoch == at.epoch;
     writes.then(|| cluster.clone())

@@ -7,8 +7,7 @@
 //!   /quorate.next/            the copy, once all else is out of its way
 //! ```
 //!
-//! The catalog says whether the copy counts. A volume has one log, so whoever opens it next finds each of these steps done or
-//! not done, in this order.
+//! The catalog says whether the copy is committed. A volume has one log, so these steps are atomic and become durable in order.
 
 use std::fs;
 use std::io::{self, Write};
@@ -16,22 +15,22 @@ use std::path::Path;
 
 use quorate_base::Epoch;
 
-/// Where the copy grows.
+/// The folder in which the upgraded copy is built.
 pub(super) const FOLDER: &str = "quorate.upgrade";
 const EARLIER: &str = "quorate.earlier";
 const NEXT: &str = "quorate.next";
 const WHOLE: &str = "whole";
 
-/// Notes that the copy is whole, and counts from this epoch on if the catalog hands that out. The note is in the volume for good
-/// when this returns, and so is what was written before it: a volume has one log.
+/// Marks the copy as complete, and valid from this epoch if the catalog allocates it. On return, the marker and all earlier
+/// writes are durable, because a volume has one log.
 pub(super) fn mark(volume: &Path, epoch: Epoch) -> io::Result<()> {
     let mut note = fs::File::create(volume.join(FOLDER).join(WHOLE))?;
     note.write_all(epoch.to_string().as_bytes())?;
     note.sync_all()
 }
 
-/// Puts the copy in the place of the data if `upgraded`, the epoch of the last upgrade that the catalog knows, says that it counts.
-/// Removes it otherwise. True when the data is another one than before. No server may run.
+/// Replaces the data with the copy if `upgraded`, the epoch of the catalog's last upgrade, commits it. Otherwise removes the
+/// copy. True if the data was replaced. No server may be running.
 pub(super) fn settle(volume: &Path, upgraded: Option<Epoch>) -> io::Result<bool> {
     let [copy, earlier, next] = [FOLDER, EARLIER, NEXT].map(|name| volume.join(name));
     if !next.exists() {

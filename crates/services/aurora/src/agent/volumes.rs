@@ -1,4 +1,4 @@
-//! The segments on this node, and the mounts over volumes: arranged as the catalog says, reported as they are.
+//! Reconciles this node's segments and mounts with the catalog, and reports their state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,17 +17,17 @@ use crate::agent::host::{AuroraHost, MountHandle};
 use crate::agent::layout::layout_of;
 use crate::mount::MountOrder;
 
-/// Time between two looks.
+/// The polling interval.
 const POLL_EVERY: Duration = Duration::from_millis(500);
-/// The same for the volumes of sleeping clusters, while the catalog does not change them.
+/// The polling interval for paused clusters' volumes, while their records do not change.
 const ASLEEP_POLL_EVERY: Duration = Duration::from_secs(15);
 
-/// The volumes as the last look saw them in the catalog.
+/// The volumes in the catalog as of the last poll.
 #[derive(Default)]
 struct Seen {
     at: Revision,
     volumes: BTreeMap<VolumeId, Revision>,
-    /// Those whose clusters do not sleep.
+    /// The volumes whose clusters are not paused.
     awake: BTreeSet<VolumeId>,
 }
 
@@ -60,7 +60,7 @@ impl Seen {
     }
 }
 
-/// Looks after segments and mounts, for ever.
+/// Reconciles segments and mounts forever.
 pub(super) async fn run(host: Arc<AuroraHost>) {
     let mut bell = host
         .base
@@ -94,7 +94,7 @@ pub(super) async fn run(host: Arc<AuroraHost>) {
     }
 }
 
-/// Makes and removes segments as the catalog places them, and tells mounts of layouts and the catalog of growth.
+/// Creates and removes segments as the catalog places them. Sends layouts to mounts, and reports growth to the catalog.
 async fn arrange(host: &AuroraHost, volume: &VolumeId) -> Result<(), CatalogError> {
     let view = host.base.catalog.view();
     let Some(stored) = view.read::<Volume>(&volume.0)? else {
@@ -115,7 +115,7 @@ async fn arrange(host: &AuroraHost, volume: &VolumeId) -> Result<(), CatalogErro
         .commit(Txn::new().replace(&stored, &record))
         .await
     {
-        // The next look decides anew.
+        // The next poll retries.
         Err(CatalogError::Conflict { .. }) => Ok(()),
         other => other.map(drop),
     }
@@ -127,8 +127,8 @@ async fn make_segments(
     layout: &Layout,
     stored: &Stored<Volume>,
 ) -> Result<(), CatalogError> {
-    // A node that starts sees the past first. There its copies were yet to be made: an empty one would pass for the one that it
-    // lost. Or others were placed here: the copies of today would pass for replaced ones. Only the newest record tells.
+    // A starting node's view is stale, so act only on the newest record. A stale one could make an empty copy pass for a lost
+    // one, or current copies pass for replaced ones.
     let makes = makes_some(&stored.record, &layout.volume, &host.base.config.node);
     let newest = match makes || host.segments.removes_some(layout) {
         true => newest(host, &layout.volume).await?,
@@ -160,7 +160,7 @@ async fn make_segments(
     }
     let txn = Txn::new().replace(stored, &record);
     match host.base.catalog.commit(txn).await {
-        // Another node told of its own first: the next look, at once, tells of these.
+        // Another node reported its segments first. The next poll follows at once, and reports these.
         Err(CatalogError::Conflict { .. }) => Ok(()),
         other => other.map(|_| ()),
     }
@@ -177,7 +177,7 @@ async fn newest(
     Ok(stored.zip(layout))
 }
 
-/// Whether a copy is placed on the node that was not made, as far as this record knows.
+/// Whether the record places a copy on the node that has not been created yet.
 fn makes_some(volume: &Volume, id: &VolumeId, node: &NodeId) -> bool {
     let is_made = |segment: &SegmentId| {
         let group = volume.groups.get(segment.group.0 as usize);
@@ -187,8 +187,8 @@ fn makes_some(volume: &Volume, id: &VolumeId, node: &NodeId) -> bool {
     placed.any(|segment| !is_made(&segment))
 }
 
-/// What is known of a copy of a volume. One that is to be forked may begin with nothing once the volume is `restored`: a write
-/// quorum of its group was forked then.
+/// How a copy of a volume is to be created. A copy that was to be forked may start empty once the volume is `restored`: a write
+/// quorum of its group has been forked by then.
 fn birth(volume: &Volume, index: GroupIndex, copy: u32, restored: bool) -> Birth {
     let at = index.0 as usize;
     let is_made = |group: &Group| group.made.contains(&copy);
@@ -216,7 +216,7 @@ fn birth(volume: &Volume, index: GroupIndex, copy: u32, restored: bool) -> Birth
     forked.map_or(Birth::Empty, Birth::Fork)
 }
 
-/// A volume that is in no record: its segments go when a quorum confirms that.
+/// Removes the segments of a volume that has no record, once a quorum read confirms that.
 async fn forget_when_gone(host: &AuroraHost, volume: &VolumeId) -> Result<(), CatalogError> {
     if !host.segments.volumes().contains(volume)
         || host.base.catalog.read::<Volume>(&volume.0).await?.is_some()
@@ -230,10 +230,10 @@ async fn forget_when_gone(host: &AuroraHost, volume: &VolumeId) -> Result<(), Ca
     Ok(())
 }
 
-/// Hands a layout to the mounts of its volume. One that does not take it now gets it with the next look.
+/// Sends a layout to its volume's mounts. A mount that does not accept it gets it at the next poll.
 ///
-/// A writer gets it only while the catalog has its epoch, read after the layout: a group's segments have promised nothing
-/// when they are new, and a writer that was replaced could write there.
+/// A writer gets it only while the catalog has its epoch, read after the layout: a group's segments have promised no epoch when
+/// they are new, and a writer that was replaced could write there.
 fn tell_mounts(host: &AuroraHost, layout: &Layout) -> Result<(), CatalogError> {
     let mounts = host.mounts().clone();
     let clusters = host.base.catalog.view().table::<Cluster>()?;

@@ -1,4 +1,4 @@
-//! An engine over the mount that writes: its first accounts, its parameters and passwords, what it reports.
+//! The writer's engine: its initial accounts, parameters, passwords and reports.
 
 use std::path::Path;
 
@@ -111,7 +111,7 @@ impl Member {
             .is_some_and(|engine| engine.part == Part::Writes)
     }
 
-    /// One round of looking after it.
+    /// Runs one round of supervising the writer.
     pub(super) async fn supervise_writer(
         &mut self,
         assignment: &Assignment,
@@ -178,7 +178,7 @@ impl Member {
         self.keep_parameters(assignment, &server).await
     }
 
-    /// Has the readers restart once the writer has logged a statement that gives each of them other values.
+    /// Has the readers restart once the writer has logged a nondeterministic statement.
     async fn keep_readers_equal(
         &mut self,
         assignment: &Assignment,
@@ -219,7 +219,7 @@ impl Member {
         Ok(true)
     }
 
-    /// Says that the volume takes no writes, while it does not.
+    /// The status message while the volume is unwritable.
     fn storage_trouble(&mut self) -> Option<String> {
         let status = self.mount_state()?.volume?;
         self.storage.poll(&status, Instant::now())
@@ -249,7 +249,7 @@ impl Member {
         Ok(true)
     }
 
-    /// Gives the engine the parameters that are asked for, and says what it runs with.
+    /// Applies the requested parameters to the engine, and reports those in effect.
     pub(super) async fn keep_parameters(
         &mut self,
         assignment: &Assignment,
@@ -294,8 +294,8 @@ impl Member {
     }
 }
 
-/// Followers of another server are not followed up here: their slots would keep log for ever, and stop an engine that logs
-/// less than they need.
+/// Drops replication slots copied from another server. They would retain WAL forever, and stop an engine whose `wal_level` is too
+/// low for them.
 pub(super) fn forget_slots(data: &Path) -> Result<(), EngineError> {
     let folder = data.join("pg_replslot");
     let remove = || -> std::io::Result<()> {

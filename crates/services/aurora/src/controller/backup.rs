@@ -1,4 +1,4 @@
-//! Automated backups: names who archives a cluster's log, has bases taken, removes what is too old.
+//! Automated backups: assigns a cluster's log archiver, schedules base snapshots, and enforces retention.
 
 use std::collections::BTreeSet;
 
@@ -34,7 +34,7 @@ pub(crate) fn plan_backup(world: &World, stored: &Stored<Cluster>) -> Option<Pla
     plan_archiver(world, stored, backup)
         .or_else(|| plan_base(world, stored, backup))
         .or_else(|| plan_expiry(world, cluster, backup))
-        // After expiry, which would never have its turn between trials that follow each other at once.
+        // Plan trials after retention cleanup, which back-to-back trials would otherwise starve.
         .or_else(|| plan_trial(world, stored, backup))
 }
 
@@ -197,7 +197,7 @@ fn free_name(world: &World, cluster: &str) -> Option<String> {
         .find(is_free)
 }
 
-/// Whether a restore reads a cluster's automated backups: nothing of them goes meanwhile.
+/// Whether a restore reads a cluster's automated backups: none of them is deleted meanwhile.
 fn is_restored_from(world: &World, resource_id: &str) -> bool {
     let is_own = |id: &str| automated(world, resource_id).any(|snapshot| snapshot.id == id);
     world.clusters.iter().any(|other| {
@@ -270,7 +270,7 @@ fn deleting(snapshot: &ClusterSnapshot) -> ClusterSnapshot {
     }
 }
 
-/// A cluster that is to go does not wait for a base that is being taken.
+/// Cancels a base snapshot in progress, so that the cluster's deletion does not wait for it.
 fn plan_end_of_base(world: &World, resource_id: &str) -> Option<Plan> {
     let mut taken = automated(world, resource_id);
     let taken = taken.find(|s| s.record.status == SnapshotStatus::Creating)?;
@@ -280,7 +280,7 @@ fn plan_end_of_base(world: &World, resource_id: &str) -> Option<Plan> {
     })
 }
 
-/// Plans the next step for the automated backups of a deleted cluster: they go, too.
+/// Plans the next step for the automated backups of a deleted cluster: they are deleted too.
 pub(crate) fn plan_backup_removal(world: &World, backup: &Stored<ClusterBackup>) -> Option<Plan> {
     let id = &backup.id;
     if world.cluster_of(id).is_some() || is_restored_from(world, id) {

@@ -10,7 +10,7 @@ use crate::controller::World;
 use crate::controller::volume::plan_creation;
 use crate::controller::{member, modify, pause, restore, snapshot, status, upgrade, writer};
 
-/// Something to tell of a change: of the cluster, or of one of its members.
+/// An event to emit for a change of the cluster or of one of its members.
 pub(super) struct EventDraft<'a> {
     pub(super) member: Option<&'a str>,
     pub(super) message: &'a str,
@@ -61,7 +61,7 @@ pub(crate) fn plan_cluster(world: &World, stored: &Stored<Cluster>) -> Option<Pl
         .or_else(|| status::plan_storage_detail(world, stored))
 }
 
-/// Replaces the record with what follows from it, and tells events.
+/// Plans writing the cluster's record, the records derived from it, and events.
 pub(super) fn change(
     world: &World,
     stored: &Stored<Cluster>,
@@ -75,7 +75,7 @@ pub(super) fn change(
     }
 }
 
-/// Adds events to a transaction. `cluster` is the identifier under which the cluster is told of.
+/// Adds events to a transaction. `cluster` is the identifier that the events use.
 pub(super) fn tell(world: &World, cluster: &str, txn: Txn, told: &[EventDraft<'_>]) -> Txn {
     told.iter().fold(txn, |txn, told| {
         let owner = &world.config.owner;
@@ -87,8 +87,8 @@ pub(super) fn tell(world: &World, cluster: &str, txn: Txn, told: &[EventDraft<'_
     })
 }
 
-/// A deleted cluster goes with its endpoints and its volume once it has no members. Nodes drop the segments of volumes
-/// that are not in the catalog.
+/// Removes a deleted cluster with its endpoints and its volume once it has no members. Nodes drop the segments of volumes that
+/// are not in the catalog.
 fn plan_removal(world: &World, stored: &Stored<Cluster>) -> Plan {
     let txn = records::removal(stored).discard::<Volume>(&stored.record.resource_id);
     let told = EventDraft::cluster("DB cluster deleted", EventCategory::Deletion);

@@ -1,14 +1,14 @@
-//! What the controller goes by for clusters.
+//! The configuration of the cluster controller.
 
 /// A protection group's size in the Aurora papers.
 const GROUP_BYTES: u64 = 10 << 30;
 
 const REPLACE_AFTER_MS: u64 = 300_000;
 
-/// What the controller goes by for clusters.
+/// The configuration of the cluster controller.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AuroraConfig {
-    /// How long a node may be silent before its segments and its readers are made elsewhere.
+    /// How long a node may be silent before its segments and its readers are rebuilt elsewhere.
     pub replace_after_ms: u64,
     /// Whether logs are archived and bases taken.
     pub backs_up: bool,
@@ -17,7 +17,7 @@ pub struct AuroraConfig {
 }
 
 impl AuroraConfig {
-    /// With protection groups of this size.
+    /// Creates a configuration with protection groups of `group_bytes`.
     #[must_use]
     pub fn new(replace_after_ms: u64, group_bytes: u64) -> AuroraConfig {
         AuroraConfig {

@@ -10,7 +10,7 @@ use quorate_rds::model::{Desired, EventCategory, MemberState};
 use crate::controller::World;
 use crate::controller::cluster::{EventDraft, change, tell};
 
-/// Endpoints lead away from members whose node is silent. Their agents say `Running` again when they are back.
+/// Removes members on unresponsive nodes from the endpoints. Their agents report `Running` again when they are back.
 pub(super) fn plan_silence(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let mut record = stored.record.clone();
     let mut silent = Vec::new();
@@ -31,12 +31,11 @@ pub(super) fn plan_silence(world: &World, stored: &Stored<Cluster>) -> Option<Pl
     Some(change(world, stored, &record, &[], &what))
 }
 
-/// Takes a deleted member out of the cluster once its node has let go of it, or is away: it then finds when it returns
-/// that nobody wants what it has.
+/// Removes a deleted member from the cluster once its node has released it, or is down. Such a node cleans up when it returns.
 pub(super) fn plan_departure(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let cluster = &stored.record;
     let gone = |(id, member): &(&String, &ClusterMember)| match &member.node {
-        // It has let go already, whoever was added since.
+        // The node has already released the member, even if others were added since.
         None => member.desired == MemberDesired::Deleted,
         Some(node) => !world.roster.is_alive(node) && records::may_let_go(cluster, id),
     };
@@ -47,7 +46,7 @@ pub(super) fn plan_departure(world: &World, stored: &Stored<Cluster>) -> Option<
         custom.members.names_mut().remove(id);
     }
     if cluster.is_writer(id) {
-        // The next writer mounts anew, and may do so only at an epoch that nobody has had.
+        // The next writer remounts, which needs an unused epoch.
         record.writer = None;
         record.serving = None;
         record.failover = None;
@@ -99,7 +98,7 @@ pub(super) fn place(member: &mut ClusterMember, node: NodeId, now: UnixMillis) {
     member.node = Some(node);
     member.address = None;
     member.following = None;
-    // A number that nothing earlier on the same node carries: seconds of the clock.
+    // The clock's seconds give a number that no earlier incarnation on this node has.
     member.incarnation = u32::try_from(now.0 / 1_000).unwrap_or(u32::MAX);
     member.state = MemberState::Placed;
     member.since = now;

@@ -1,6 +1,6 @@
-//! What the controller does about clusters: the first change that is due, to a cluster and to its volume.
+//! The cluster controller: plans the next change to each cluster and its volume.
 //!
-//! Carries decisions over into transactions. Each is conditional on the record that it was decided on.
+//! Turns decisions into transactions. Each is conditional on the record that it was decided on.
 
 mod backup;
 mod cluster;

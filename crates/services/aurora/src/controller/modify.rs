@@ -1,4 +1,4 @@
-//! Pending changes that are due: from `pending` into what is in force.
+//! Applies the modifications in `pending` once they are due.
 
 use quorate_base::is_within_window;
 use quorate_control::{EndpointAddress, Plan, Stored, Txn};
@@ -101,7 +101,7 @@ fn take_port(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let mut plan = change(world, stored, &record, &[], &what);
     let endpoint = writer_endpoint_id(&stored.id);
     let Some(txn) = world.ports.claim(plan.txn, at, &endpoint) else {
-        // Another endpoint came to this address since it was asked for.
+        // Another endpoint has taken this address since the request.
         let message = format!("The DB cluster keeps its port: {} is in use", at.port);
         let told = [EventDraft::cluster(&message, EventCategory::Notification)];
         return Some(change(world, stored, &kept, &told, "the port is in use"));
@@ -110,7 +110,7 @@ fn take_port(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     Some(plan)
 }
 
-/// Whether a member takes changes on: also one that does not start, as that may be what mends it.
+/// Whether a member accepts modifications. One that fails to start does, because a change may fix it.
 fn is_settled(status: Status) -> bool {
     matches!(
         status,
@@ -138,7 +138,7 @@ fn take_member_changes(world: &World, stored: &Stored<Cluster>) -> Option<Plan> 
     let changed = record.members.get_mut(id)?;
     let pending = std::mem::take(&mut changed.pending);
     changed.class = pending.class?;
-    // Another class is another way to start the engine, whatever the parameters say.
+    // A class change always needs a restart, even if the parameters stay the same.
     changed.order = Some(MemberOrder::Reboot);
     changed.status = Status::Modifying;
     let message = "Applying modification to the DB instance";

@@ -1,5 +1,5 @@
-//! New identifiers of clusters and members: the record and everything that names it change in one transaction. What lies
-//! on disk lies under resource ids.
+//! Renames clusters and members: the record and everything that names it change in one transaction. Files on disk are named by
+//! resource id, and do not move.
 
 use quorate_control::{Plan, Stored};
 use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberName};

@@ -1,4 +1,4 @@
-//! Has the volume of a cluster filled that begins with a snapshot or with another cluster's volume.
+//! Plans the filling of a cluster's volume from a snapshot or from another cluster's volume.
 
 use quorate_control::{Plan, Stored, Txn};
 use quorate_rds::clusters::model::{Attempt, Cluster, ClusterRestore, ClusterStatus};
@@ -78,7 +78,7 @@ pub(super) fn plan_restore(world: &World, stored: &Stored<Cluster>) -> Option<Pl
     }
 }
 
-/// Hands the attempt its epochs: of the volume that is filled, and of the one that is read where nobody writes it.
+/// Allocates the attempt's epochs: one for the target volume, and one for the source volume if that has no writer.
 fn begin(
     world: &World,
     stored: &Stored<Cluster>,
@@ -105,7 +105,7 @@ fn with_attempt(cluster: &Cluster, restore: &ClusterRestore, attempt: Attempt) -
     }
 }
 
-/// Whether somebody still reads a cluster's volume: it stays meanwhile.
+/// Whether a transfer still reads a cluster's volume, which must be kept meanwhile.
 pub(super) fn is_read(world: &World, cluster: &Cluster) -> bool {
     let mut restores = world.clusters.iter().filter_map(|other| {
         let restore = other.record.restore.as_ref()?;

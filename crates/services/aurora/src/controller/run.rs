@@ -1,4 +1,4 @@
-//! The decisions about clusters that are due at one moment.
+//! One round of the controller: plans all cluster changes that are due.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ use crate::controller::snapshot::plan_snapshot;
 use crate::controller::volume::plan_volume;
 use crate::controller::world::World;
 
-/// Longest time between two looks while there is something to decide about, and while there is nothing.
+/// The longest polling intervals of a busy and of an idle controller.
 const POLL_EVERY: Duration = Duration::from_millis(200);
 const IDLE_POLL_EVERY: Duration = Duration::from_secs(10);
 
@@ -23,9 +23,9 @@ const IDLE_POLL_EVERY: Duration = Duration::from_secs(10);
 pub struct AuroraController {
     config: ControllerConfig,
     aurora: AuroraConfig,
-    /// Whether there was nothing to decide about at the last look.
+    /// Whether there was nothing to decide about at the last poll.
     idle: bool,
-    /// The catalog's revision at the last look.
+    /// The catalog's revision at the last poll.
     seen: Revision,
     /// The revisions of the sleeping clusters to which nothing was due, by their resource ids. They are passed over until `all_due`.
     sleeping: BTreeMap<String, Revision>,
@@ -33,7 +33,7 @@ pub struct AuroraController {
 }
 
 impl AuroraController {
-    /// A controller that goes by these: `config` is that of the controller of DB instances.
+    /// Creates the controller. `config` is the configuration of the DB instance controller.
     #[must_use]
     pub fn new(config: ControllerConfig, aurora: AuroraConfig) -> AuroraController {
         AuroraController {

@@ -74,8 +74,8 @@ pub(crate) fn plan_snapshot(world: &World, stored: &Stored<ClusterSnapshot>) -> 
     }
 }
 
-/// Adds to a transaction what lets a volume be read: nothing but the condition that its cluster stays as it is, or an epoch
-/// for whoever opens it. The next writer's is another one.
+/// Prepares a volume for reading: adds to a transaction either a condition that its cluster is unchanged, or an epoch for opening
+/// it. The next writer gets a different epoch.
 pub(super) fn open_reading(
     txn: Txn,
     cluster: &Stored<Cluster>,
@@ -102,7 +102,7 @@ pub(super) fn readers_of(world: &World, cluster: &Stored<Cluster>) -> Vec<NodeId
     nodes
 }
 
-/// A snapshot that cannot be taken. A cluster that was to go after it stays: its data would be lost.
+/// Fails a snapshot. A cluster whose deletion waited for it is kept, because its data would be lost.
 fn plan_failure(
     world: &World,
     stored: &Stored<ClusterSnapshot>,

@@ -42,7 +42,7 @@ fn plan_next_status(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let mut record = cluster.clone();
     record.status = next.to;
     if next.to == ClusterStatus::Stopped {
-        // What runs next mounts anew, and may do so only at an epoch that nobody has had.
+        // The next start remounts, which needs an unused epoch.
         record.epoch = cluster.epoch.next();
         record.serving = None;
         record.failover = None;
@@ -62,13 +62,13 @@ pub(super) fn is_writable(world: &World, cluster: &Cluster) -> bool {
     volume.is_none_or(|volume| unwritable_group(&volume.record, &world.roster.heard()).is_none())
 }
 
-/// Agents find in the record that the volume takes no writes.
+/// Records whether the volume is unwritable, for agents to read.
 pub(super) fn plan_unwritable(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let cluster = &stored.record;
     let volume = world.volumes.get(&cluster.resource_id);
     let unwritable =
         volume.and_then(|volume| unwritable_group(&volume.record, &world.roster.alive()));
-    // The writer's node is there and its engine is not: nobody is to follow it, and no endpoint leads there.
+    // The writer's node is up but its engine is down: no reader may follow it, and no endpoint may route to it.
     let is_over = unwritable.is_some() && cluster.is_serving() && writer_gave_up(world, cluster);
     if unwritable == cluster.unwritable && !is_over {
         return None;
@@ -85,8 +85,8 @@ pub(super) fn plan_unwritable(world: &World, stored: &Stored<Cluster>) -> Option
     Some(change(world, stored, &record, &[], &what))
 }
 
-/// That the volume takes no writes stands in the cluster's detail, while nodes are away or the writer's agent says so. It
-/// goes before the reason of a failover under way, which waits for the same segments.
+/// Shows in the cluster's status detail that the volume is unwritable, while nodes are down or the writer's agent reports it.
+/// This overrides the reason of a failover in progress, which waits for the same segments.
 pub(super) fn plan_storage_detail(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let cluster = &stored.record;
     let report = cluster

@@ -1,4 +1,4 @@
-//! Upgrades of clusters to other major versions: begun, and given a snapshot before the data is brought over.
+//! Major version upgrades of clusters: starts them, and takes a snapshot before the data is upgraded.
 
 use quorate_base::is_within_window;
 use quorate_control::{Plan, Stored};
@@ -11,7 +11,7 @@ use crate::controller::backup::base;
 use crate::controller::cluster::{EventDraft, change};
 use crate::controller::restore::is_read;
 
-/// What is due to an upgrade. The writer's agent does the rest.
+/// Plans the controller's next step of an upgrade. The writer's agent does the rest.
 pub(super) fn plan_upgrade(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let cluster = &stored.record;
     if cluster.desired != Desired::Running {
@@ -35,7 +35,7 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Cluster>) -> Option<Pl
     };
     match decide_upgrade(&upgrade.major, days, saved)? {
         UpgradeStep::Save => save(world, stored, upgrade),
-        // Whoever reads the volume wants the version that its record has.
+        // A transfer that reads the volume expects the engine version in its own record.
         UpgradeStep::Change if is_read(world, cluster) => None,
         UpgradeStep::Change => {
             let record = entered(cluster, upgrade, UpgradeStage::Changing);
@@ -55,7 +55,7 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Cluster>) -> Option<Pl
     }
 }
 
-/// Takes on what was asked for, once that is due.
+/// Starts a requested upgrade once it is due.
 fn begin(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let cluster = &stored.record;
     let pending = &cluster.pending;
@@ -83,7 +83,7 @@ fn begin(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     Some(change(world, stored, &record, &[], &what))
 }
 
-/// Has a snapshot taken. It is a base of backups, too, and goes by their retention.
+/// Requests the pre-upgrade snapshot. It is also a backup base, and follows the backups' retention.
 fn save(world: &World, stored: &Stored<Cluster>, upgrade: &ClusterUpgrade) -> Option<Plan> {
     let cluster = &stored.record;
     let versions = [&cluster.settings.engine_version, &upgrade.major.to];
@@ -92,7 +92,7 @@ fn save(world: &World, stored: &Stored<Cluster>, upgrade: &ClusterUpgrade) -> Op
     let minute = minute.replace(['T', ':'], "-");
     let id = format!("rds:preupgrade-{}-{from}-to-{to}-{minute}", stored.id);
     if world.snapshots.iter().any(|other| other.id == id) {
-        // One of an upgrade that has just failed: the next minute has another name.
+        // An upgrade that has just failed has used this name. The next minute gives another.
         return None;
     }
     let record = entered(cluster, upgrade, UpgradeStage::Saving(id.clone()));

@@ -1,7 +1,7 @@
-//! Keeps the archive at what the records of cluster snapshots and backups say: removes what none has any more. Runs with the
-//! controller, beside it, as that takes time.
+//! Garbage collection of the archive: removes objects that no cluster snapshot or backup refers to. It is slow, so it runs beside
+//! the controller.
 //!
-//! Each piece of work starts anew from the records and may be done twice: objects have names that are used once.
+//! Each piece of work starts from the records and is idempotent: object names are never reused.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use quorate_rds::model::{EventCategory, SnapshotStatus};
 
 const POLL_EVERY: Duration = Duration::from_secs(5);
 
-/// Removes snapshots that are to go, whenever this node's voter leads the catalog; until the future is dropped.
+/// Removes snapshots marked for deletion, whenever this node's voter leads the catalog; until the future is dropped.
 pub async fn run_snapshot_upkeep(
     replica: Arc<Replica>,
     archive: Option<Archive>,
@@ -42,7 +42,7 @@ pub async fn run_snapshot_upkeep(
     }
 }
 
-/// Whether nothing is left to do.
+/// Runs one cleanup pass. True if nothing is left to do.
 async fn poll(
     replica: &Arc<Replica>,
     archive: Option<&Archive>,
@@ -94,7 +94,7 @@ async fn remove(
     term: u64,
     snapshot: &Stored<ClusterSnapshot>,
 ) -> Result<(), UpkeepError> {
-    // Read anew: the one before may just have gone.
+    // Reread: the previous snapshot may just have been removed.
     let all: Vec<Stored<ClusterSnapshot>> = replica.catalog().list().await?;
     for folder in folders_alone(snapshot, &all) {
         let archive = archive.ok_or(UpkeepError::NoArchive)?;

@@ -1,4 +1,4 @@
-//! One look at everything that a decision about clusters may hang on.
+//! A snapshot of all inputs to decisions about clusters.
 
 use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
@@ -15,7 +15,7 @@ use crate::controller::AuroraConfig;
 use crate::decide::segments::SegmentNode;
 use crate::format::common_format;
 
-/// The catalog and the sessions at one moment.
+/// A snapshot of the catalog and the sessions.
 pub(crate) struct World {
     /// The records other than volumes, snapshots and backups: clusters share nodes, ports and names with DB instances.
     databases: Databases,
@@ -26,7 +26,7 @@ pub(crate) struct World {
     pub(crate) volumes: Arc<Mirror<Volume>>,
     /// The newest format of volumes that every node reads.
     pub(crate) volume_format: u32,
-    /// Counted once for a look, as the count covers all volumes and each volume needs it.
+    /// Cached per snapshot, as the count covers all volumes and each volume needs it.
     pub(super) segment_nodes: OnceLock<Vec<SegmentNode>>,
 }
 
@@ -96,7 +96,7 @@ impl World {
             .report(node, &AuroraMemberReport::key(resource_id))
     }
 
-    /// The newest report of what a node knows of a volume.
+    /// A node's newest report on a volume.
     pub(crate) fn volume_report(&self, node: &NodeId, resource_id: &str) -> Option<VolumeReport> {
         self.roster.report(node, &VolumeReport::key(resource_id))
     }

@@ -51,7 +51,7 @@ pub(super) fn plan_writer(world: &World, stored: &Stored<Cluster>) -> Option<Pla
             let record = next_epoch(world, cluster, &to, reason);
             Some(told(world, stored, &record, &message, &to, reason))
         }
-        // The attempt before may have failed the same way: the next one waits a little.
+        // Back off: the previous attempt may have failed the same way.
         WriterDecision::Remount { .. } if is_under_way(world, cluster) => None,
         WriterDecision::Remount { reason } => {
             let (id, _) = writer(cluster)?;
@@ -77,7 +77,7 @@ pub(super) fn plan_writer(world: &World, stored: &Stored<Cluster>) -> Option<Pla
     }
 }
 
-/// None unless the decision replaces a writer that is well.
+/// The planned interruption, if the decision replaces a healthy writer.
 fn interruption(
     world: &World,
     cluster: &Cluster,

@@ -6,14 +6,14 @@ use quorate_rds::clusters::model::{Capacity, Scaling};
 
 /// The share of its capacity that an engine should use.
 const AIM: f64 = 0.7;
-/// From this share of its processors on, the limit hides how much more it wants.
+/// Above this CPU utilization, the limit hides the engine's real demand.
 const SATURATED: f64 = 0.85;
-/// It keeps the most that it needed in so many seconds.
+/// Capacity stays at the peak demand of this many seconds.
 const CALM_S: usize = 15;
 /// An engine starts with a whole processor, because a client waits for it.
 const AT_START: Capacity = Capacity(4);
 
-/// The needs of the last seconds.
+/// The capacity demanded in each of the last seconds.
 pub struct Demand(VecDeque<Capacity>);
 
 impl Default for Demand {

@@ -1,11 +1,11 @@
-//! Where the segments of a volume lie that shares another one's pages: on the nodes where the other one's lie.
+//! Placement of a clone's segments: on the same nodes as the source's, whose pages they share.
 
 use std::collections::BTreeMap;
 
 use quorate_rds::clusters::model::{Group, OriginGroup, SegmentPlace, Volume, VolumeOrigin};
 use quorate_volume::protocol::{Complete, GroupIndex, MembershipEpoch};
 
-/// Volumes that share the pages of one, at most.
+/// The most clones that may share one volume's pages.
 const CLONES_MAX: usize = 15;
 
 /// A source as it is to be forked.
@@ -17,7 +17,7 @@ pub struct ForkOf<'a> {
     pub record: &'a Volume,
     /// The view that holds what is forked.
     pub view: u64,
-    /// What is complete of each group as of the view; not empty.
+    /// Each group's complete point as of the view; not empty.
     pub complete: &'a BTreeMap<GroupIndex, Complete>,
 }
 
@@ -67,7 +67,7 @@ pub fn fork(volume: &Volume, of: ForkOf<'_>) -> Option<Volume> {
     Some(after)
 }
 
-/// Whether another volume may share the pages of one that so many share already. As in AWS, one more gets a copy.
+/// Whether the source is below its limit of copy-on-write clones. As in AWS, a further clone gets a full copy.
 #[must_use]
 pub fn may_share<'v>(source: &str, volumes: impl Iterator<Item = &'v Volume>) -> bool {
     let origins = volumes.filter_map(|volume| volume.origin.as_ref());
@@ -154,7 +154,7 @@ mod tests {
             "of the copy that took another one's place"
         );
         assert_eq!(origin.groups[1].copies[&0], 0);
-        // Those of before do not count, and neither do three.
+        // Segments of an earlier attempt do not count, and three are no quorum.
         assert!(!first.is_forked(0));
         let mut made = first.clone();
         made.groups[0].made.extend([6, 7, 8]);

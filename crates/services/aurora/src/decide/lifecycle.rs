@@ -1,4 +1,4 @@
-//! Which status of a cluster, and of a member, follows, and what the event says.
+//! Status transitions of clusters and members, and their events.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use quorate_base::NodeId;
 use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterStatus, MemberDesired};
 use quorate_rds::model::{Desired, EventCategory, MemberState, Status};
 
-/// A status that follows, with the event that tells it.
+/// A status transition and its event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Move<S> {
     /// The status.

@@ -1,4 +1,4 @@
-//! What an agent does next about a member that is placed on its node.
+//! Decides an agent's next step for a member on its node.
 //!
 //! Invariants
 //! - An engine that writes runs only over a mount of the record's epoch.
@@ -7,12 +7,12 @@
 use quorate_base::Epoch;
 use quorate_rds::model::Desired;
 
-/// One look at a member.
+/// The observed state of a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberFacts {
     /// Whether the cluster's engines should run.
     pub desired: Desired,
-    /// Whether the member is to go.
+    /// Whether the member is being deleted.
     pub deleted: bool,
     /// Whether it is serverless, and paused.
     pub paused: bool,
@@ -24,7 +24,7 @@ pub struct MemberFacts {
     pub created: bool,
     /// Whether the writer accepts connections, for readers.
     pub writer_serves: bool,
-    /// Whether the volume takes no writes: readers then go by it as it is.
+    /// Whether the volume is unwritable. Readers then serve from it as it is.
     pub unwritable: bool,
     /// The mount.
     pub mount: MountFacts,
@@ -42,31 +42,31 @@ pub struct MemberFacts {
     pub promotable: bool,
 }
 
-/// How a member's mount is.
+/// The state of a member's mount.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MountFacts {
     /// There is none.
     None,
     /// The volume is being opened.
     Opening {
-        /// At this epoch by a writer, else for reading.
+        /// The writer's epoch; none for a reader.
         at: Option<Epoch>,
     },
-    /// The files are there.
+    /// The volume is mounted.
     Mounted {
-        /// At this epoch by a writer, else for reading.
+        /// The writer's epoch; none for a reader.
         at: Option<Epoch>,
     },
     /// The volume is open for writing, and the files are still those of a reader.
     Sealed {
-        /// At this epoch.
+        /// The epoch at which the volume was opened.
         at: Epoch,
     },
     /// The process has ended by itself.
     Ended,
 }
 
-/// What a member's engine does.
+/// The state of a member's engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EngineFacts {
     /// No process.
@@ -82,13 +82,13 @@ pub enum EngineFacts {
 pub enum MemberStep {
     /// End the engine, then the mount.
     StopAll,
-    /// The same, as ordered: the engine may write its last checkpoint.
+    /// Stop the engine cleanly, so that it can write its shutdown checkpoint, then the mount.
     StopInOrder,
-    /// Stop the engine unless a client has come, and say so.
+    /// Stop the engine unless a client has connected, and record the pause.
     Pause,
-    /// Say that it is stopped.
+    /// Record that the member is stopped.
     NoteStopped,
-    /// Remove everything of the member, and say so.
+    /// Remove the member's local state, and record that.
     LetGo,
     /// End what is left, and tell the controller that this epoch is over here.
     GiveUp,
@@ -110,9 +110,9 @@ pub enum MemberStep {
     StartReader,
     /// Restart the engine.
     Restart,
-    /// Go on bringing the data to another major version.
+    /// Continue the major version upgrade.
     Upgrade,
-    /// Look after the engine.
+    /// Supervise the running engine.
     Supervise,
     /// Something else has to happen first.
     Wait(&'static str),
@@ -178,7 +178,7 @@ fn mount_reader(facts: &MemberFacts) -> MemberStep {
     }
 }
 
-/// A reader begins beside a writer that serves. Where none can, as the volume takes no writes, it does not wait for one.
+/// Whether a reader may start. It waits for a serving writer, unless the volume is unwritable.
 fn may_read(facts: &MemberFacts) -> bool {
     facts.writer_serves || facts.unwritable
 }

@@ -12,7 +12,7 @@ use quorate_rds::model::{Desired, MemberState, Status};
 /// A report of idleness may be from before the connection that a member was resumed for.
 const AWAKE_MS_MIN: u64 = 2_000;
 
-/// One look at a cluster.
+/// The inputs for deciding a cluster's pauses.
 pub struct PauseFacts<'a> {
     /// The cluster.
     pub cluster: &'a Cluster,
@@ -24,7 +24,7 @@ pub struct PauseFacts<'a> {
     pub is_idle: &'a dyn Fn(&ClusterMember) -> bool,
     /// Whether replication, the archiver, or the replacement of a segment, needs a writer.
     pub needs_writer: bool,
-    /// Whether a backup or a clone goes by the running writer. That delays a pause, and ends none.
+    /// Whether a backup or a clone relies on the running writer. That delays a pause, but does not resume a member.
     pub is_read: bool,
     /// The time.
     pub now: UnixMillis,
@@ -64,7 +64,7 @@ fn is_needed(facts: &PauseFacts<'_>, name: &str) -> bool {
                 || cluster.pending.upgrade.is_some()))
 }
 
-/// Connections stop waiting for a member that runs, or that cannot come.
+/// Connections stop waiting for a member that runs, or that cannot start.
 fn end_resuming(facts: &PauseFacts<'_>) -> Option<Cluster> {
     let cluster = facts.cluster;
     let (name, _) = cluster.members.iter().find(|(_, member)| {

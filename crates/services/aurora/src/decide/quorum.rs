@@ -1,4 +1,4 @@
-//! Whether a volume can be opened and written at the moment, as far as the nodes' sessions tell.
+//! Whether a volume currently has a write quorum, according to the nodes' sessions.
 
 use std::collections::BTreeSet;
 

@@ -4,8 +4,8 @@
 //!  {ABCDEF}  --F silent for long, G free-->  {ABCDEF, ABCDEG}  --G filled-->      {ABCDEG}
 //!                                                   |  `------G lost, or F back-->  {ABCDEF}
 //! ```
-//! While there are two sets, writes need four of both and reads three of either, so that either way out is safe at any
-//! moment (the Aurora paper of 2018, section 4.1). One segment of a group is replaced at a time.
+//! While there are two sets, writes need four of both and reads three of either, so that completing or rolling back is always
+//! safe (the Aurora paper of 2018, section 4.1). One segment of a group is replaced at a time.
 
 use quorate_base::NodeId;
 use quorate_rds::clusters::model::{Group, SegmentHealth, SegmentPlace};
@@ -13,22 +13,22 @@ use quorate_volume::protocol::MembershipEpoch;
 
 use crate::decide::segments::SegmentNode;
 
-/// What the decision is made of.
+/// The inputs of the repair decision.
 pub struct RepairFacts<'a> {
     /// Every node of the region.
     pub nodes: &'a [SegmentNode],
     /// How long a node has been without a session; for ever, if it is to leave the region.
     pub silent_ms: &'a dyn Fn(&NodeId) -> u64,
-    /// What the node of a segment reports of it: the membership that it goes by, and how it is.
+    /// A segment's membership and health, as its node reports them.
     pub health: &'a dyn Fn(&SegmentPlace) -> Option<(MembershipEpoch, SegmentHealth)>,
-    /// Whether the writer of the cluster's present epoch says that the second set has everything, counting by the group's
-    /// present membership. Nobody else can: an older writer's records may lie on the first set's quorum alone.
+    /// Whether the writer of the cluster's present epoch says that the second set has caught up, under the group's present
+    /// membership. Only that writer can know: an older writer's records may lie on the first set's quorum alone.
     pub filled: bool,
-    /// How long a node may be silent before its segments are made elsewhere.
+    /// How long a node may be silent before its segments are rebuilt elsewhere.
     pub replace_after_ms: u64,
 }
 
-/// What to do about a group's segments.
+/// The repair action for a group's segments.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RepairDecision {
     /// Nothing.
@@ -40,7 +40,7 @@ pub enum RepairDecision {
         /// The segment that is to take its place.
         by: SegmentPlace,
     },
-    /// The incoming segment has everything: the second set is the only one.
+    /// The incoming segment has caught up: keep only the second set.
     Finish,
     /// Back to the first set: its segment returned, or the incoming one is lost.
     GoBack,
@@ -71,7 +71,7 @@ pub fn decide_repair(group: &Group, facts: &RepairFacts<'_>) -> RepairDecision {
         let zone = away.node.zone();
         let others = facts.nodes.iter();
         let others = others.filter(|node| node.alive && node.node.zone() == zone);
-        // One that has the zone's other segment is better than none: a zone may have a single node left.
+        // A node that has the zone's other segment is better than none: a zone may have a single node left.
         let holds = |node: &SegmentNode| present.iter().any(|place| place.node == node.node);
         if let Some(node) = others.min_by_key(|node| (holds(node), node.segments, &node.node)) {
             return RepairDecision::Replace {
@@ -86,8 +86,7 @@ pub fn decide_repair(group: &Group, facts: &RepairFacts<'_>) -> RepairDecision {
     RepairDecision::Leave
 }
 
-/// Whether the segment's node, which is there, has it no more. What a node told before it fell silent says nothing of how it
-/// comes back.
+/// Whether a live node has lost the segment. Its reports from before an outage are no evidence of its state afterwards.
 fn is_lost(place: &SegmentPlace, facts: &RepairFacts<'_>) -> bool {
     let health = (facts.health)(place);
     matches!(health, Some((_, SegmentHealth::Lost))) && (facts.silent_ms)(&place.node) == 0

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// The pause after a second engine has failed.
+/// The backoff after a second engine has failed.
 const RETRY_AFTER: Duration = Duration::from_secs(30);
 /// Gateways that lag behind the catalog may still open connections to the former engine.
 const DRAIN_MIN: Duration = Duration::from_secs(3);
@@ -20,7 +20,8 @@ pub struct SuccessorFacts {
     pub since_failure: Option<Duration>,
 }
 
-/// Recovery alone may fill a small overlay, and the next successor's too. So the overlay must also have grown.
+/// Whether a reader should start a successor. Recovery alone may fill a small overlay, and the next successor's too. So the
+/// overlay must also have grown.
 #[must_use]
 pub fn is_successor_due(facts: SuccessorFacts) -> bool {
     facts.overlay_bytes > facts.bytes_max.max(facts.first_bytes + facts.bytes_max / 2)
@@ -42,7 +43,7 @@ pub struct DrainFacts {
     pub has_disk_space: bool,
 }
 
-/// The next step with such an engine.
+/// The next step for a draining engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Drain {
     /// Leave its sessions alone.
@@ -53,7 +54,7 @@ pub enum Drain {
     End,
 }
 
-/// Decides that step.
+/// Decides the next step for a draining engine.
 #[must_use]
 pub fn decide_drain(facts: DrainFacts) -> Drain {
     if facts.elapsed < DRAIN_MIN {

@@ -1,8 +1,7 @@
-//! Who copies a volume's pages, for a snapshot or for a restore.
+//! Chooses the node that copies a volume's pages for a snapshot or a restore.
 //!
 //! Invariants
-//! - One node at a time is at it, and each attempt has a number of its own: what a node does that was overruled counts for
-//!   nothing.
+//! - One node at a time runs a copy, and each attempt has a unique number. A superseded attempt has no effect.
 //! - Attempts and waiting have bounds: each copy ends, in success or with a reason.
 
 use std::collections::BTreeSet;
@@ -12,12 +11,12 @@ use quorate_rds::clusters::model::{Attempt, Cluster, ClusterStatus};
 
 /// Attempts at one copy.
 pub const ATTEMPTS_MAX: u32 = 5;
-/// Pause after an attempt that failed, for each attempt that there was.
+/// The linear backoff after a failure, per attempt made.
 pub const RETRY_AFTER_MS: u64 = 1_000;
-/// How long is waited for what the copy needs.
+/// The timeout for a copy's preconditions.
 pub const READY_WAIT_MS: u64 = 600_000;
 
-/// One look at a copy.
+/// The observed state of a transfer.
 #[derive(Debug, Clone)]
 pub struct TransferFacts<'a> {
     /// The present or last attempt.
@@ -28,16 +27,16 @@ pub struct TransferFacts<'a> {
     pub nodes: &'a [NodeId],
     /// The nodes that renew their sessions.
     pub alive: &'a BTreeSet<NodeId>,
-    /// What it has to wait for, if anything.
+    /// The unmet precondition, if any.
     pub waits_for: Option<&'static str>,
-    /// When this is looked at.
+    /// The current time.
     pub now: UnixMillis,
 }
 
-/// What is next.
+/// The next step of a transfer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TransferDecision {
-    /// A node is at it, or something is waited for.
+    /// An attempt is running, or the transfer is waiting.
     Wait,
     /// The attempt is over; why.
     Over(String),
@@ -48,7 +47,7 @@ pub enum TransferDecision {
         /// The attempt's number.
         number: u32,
     },
-    /// There will be no copy; why.
+    /// The transfer has failed permanently, for this reason.
     Fail(String),
 }
 
@@ -73,7 +72,7 @@ pub fn decide_transfer(facts: &TransferFacts<'_>) -> TransferDecision {
     }
     let alive = facts.nodes.iter().filter(|n| facts.alive.contains(*n));
     let alive: Vec<&NodeId> = alive.collect();
-    // Another one at each attempt: what stands in the way of one node may not stand in the way of the next.
+    // Rotate through the nodes: the cause of a failure may be local to one.
     let turn = (attempts as usize).checked_rem(alive.len());
     match (facts.waits_for, turn) {
         (None, Some(turn)) => TransferDecision::Begin {
@@ -89,11 +88,11 @@ pub fn decide_transfer(facts: &TransferFacts<'_>) -> TransferDecision {
 /// How a cluster's volume can be read with all that was acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadingWay {
-    /// Beside its writer, which tells segments what is complete.
+    /// Alongside its writer, which sends the complete LSN to the segments.
     BesideWriter,
-    /// Nobody writes, so whoever reads opens the volume at an epoch of its own first.
+    /// There is no writer, so the transfer first opens the volume at its own epoch.
     AtOwnEpoch,
-    /// Not at the moment.
+    /// The volume cannot be read yet.
     NotYet,
 }
 

@@ -1,7 +1,7 @@
 //! When a cluster's backup gets a trial restore, and what follows from the result.
 //!
 //! Invariants
-//! - A result counts only while its trial is the running one. So objects that go after a trial was abandoned raise no alarm.
+//! - A result counts only while its trial is the running one. So objects deleted after a trial was abandoned raise no alarm.
 //! - Only evidence against the archive fails a trial. Any other obstacle abandons it, and it is repeated.
 //! - A failed trial ends the chain of log that it read. A new base alone would not do: a restore reads each folder of log from its
 //!   first file, so it would meet a damaged file again.
@@ -21,7 +21,7 @@ pub const REPEAT_AFTER_MS: u64 = 600_000;
 /// Trials in a row without a pass, after which abandoned ones raise an alarm and the normal interval applies again.
 pub const MISSES_MAX: u32 = 4;
 
-/// One look at a cluster's trials.
+/// The inputs for scheduling a cluster's trial restores.
 #[derive(Debug, Clone)]
 pub struct TrialFacts<'a> {
     /// The cluster's backup.
@@ -42,7 +42,7 @@ pub struct TrialFacts<'a> {
     pub writer: Option<&'a NodeId>,
     /// The nodes that renew their sessions.
     pub alive: &'a BTreeSet<NodeId>,
-    /// The time of the look.
+    /// The current time.
     pub now: UnixMillis,
 }
 
@@ -103,7 +103,7 @@ fn choose_node(facts: &TrialFacts<'_>) -> Option<NodeId> {
     Some(able[turn].clone())
 }
 
-/// The base that a restore to the present moment would use.
+/// The base that a restore to the current time would use.
 fn choose_base(facts: &TrialFacts<'_>) -> Option<String> {
     let chain = facts.backup.open_chain()?;
     let usable = |base: &&Base<Lsn>| base.place >= chain.after() && is_trusted(facts.backup, base);
@@ -121,7 +121,7 @@ pub fn is_trusted(backup: &ClusterBackup, base: &Base<Lsn>) -> bool {
 /// Whether the archive has the log that a trial needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TrialLog {
-    /// It has, in these runs.
+    /// The log is archived, in these runs.
     Archived(Vec<LogRun>),
     /// The archiver has not come that far.
     NotYet,

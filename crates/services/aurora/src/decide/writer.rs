@@ -1,10 +1,10 @@
-//! Who writes a cluster's volume.
+//! Chooses the writer of a cluster's volume.
 //!
 //! Invariants
-//! - What keeps two writers apart is the volume epoch, not this decision: each one here costs one epoch, and segments
-//!   refuse the older one. So a decision may be taken on a guess, and any member can take over without loss.
+//! - The volume epoch fences writers, not this decision. Each change uses a new epoch, and segments refuse older ones. So a
+//!   failover on mere suspicion is safe, and any member can take over without loss.
 //! - A cluster that should not run, or whose volume is being filled, gets no new writer. Nor does one whose volume cannot be
-//!   opened: a reader that is made the writer stops to read, and would wait for segments that are away.
+//!   opened: a reader that is made the writer stops serving reads, and would wait for segments that are down.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -13,7 +13,7 @@ use quorate_base::NodeId;
 use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterOrder, MemberDesired, Pause};
 use quorate_rds::model::Desired;
 
-/// What the decision is made of: one consistent look at the catalog and at the leader's sessions.
+/// The inputs of the decision: one consistent snapshot of the catalog and the leader's sessions.
 #[derive(Debug, Clone)]
 pub struct WriterFacts<'a> {
     /// The cluster.
@@ -28,7 +28,7 @@ pub struct WriterFacts<'a> {
     pub writable: bool,
 }
 
-/// What to do about the writer.
+/// The decision about a cluster's writer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WriterDecision {
     /// Nothing.
@@ -55,7 +55,7 @@ pub enum WriterDecision {
         /// Why, in a few words.
         reason: &'static str,
     },
-    /// The failover that was ordered has nobody to go to any more.
+    /// The requested failover no longer has a target.
     DropOrder,
 }
 
@@ -130,7 +130,7 @@ pub fn decide_writer(facts: &WriterFacts<'_>) -> WriterDecision {
     }
 }
 
-/// Of the members that have a place, the one that was asked for first.
+/// Chooses the earliest created member among those placed on a node.
 fn first_writer(facts: &WriterFacts<'_>) -> WriterDecision {
     let placed = facts
         .cluster

@@ -159,7 +159,7 @@ impl Request<'_> {
                         )
                     },
                 )?;
-                // CloudWatch says now, and not in a log later, if it cannot read the metric.
+                // Fail the request now if CloudWatch cannot read the metric, instead of only logging that later.
                 minutes(self.region, target, &policy, 1).await?;
                 Ok(Rule::Tracking(policy))
             }

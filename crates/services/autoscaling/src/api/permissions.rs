@@ -1,4 +1,5 @@
-//! The rights that each operation needs. The scaler acts as an administrator, so its user must hold the right to scale by hand.
+//! The permissions that each operation needs. The scaler acts as an administrator, so its user must hold the permission to scale
+//! by hand.
 
 use quorate_wire::access::Need;
 use quorate_wire::access::{Lookup, keys};

@@ -1,4 +1,5 @@
-//! DynamoDB's `DescribeTableReplicaAutoScaling` and `UpdateTableReplicaAutoScaling`: a second way to the targets of a global table.
+//! DynamoDB's `DescribeTableReplicaAutoScaling` and `UpdateTableReplicaAutoScaling`: a second API for the targets of a global
+//! table.
 
 use std::sync::Arc;
 

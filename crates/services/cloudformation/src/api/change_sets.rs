@@ -1,4 +1,4 @@
-//! Change sets. One is complete when its creation is answered.
+//! Change sets. Creation is synchronous: a change set is complete when the call returns.
 
 use quorate_base::UnixMillis;
 use quorate_control::{Stored, Txn};
@@ -14,9 +14,9 @@ use super::request::Request;
 use super::stacks::require_updatable;
 use crate::model::{ChangeSet, Definition, Resource, Stack, Status};
 
-/// Of one stack. Beyond it the oldest goes, since tools leave an empty one behind at each run.
+/// The most change sets per stack. Beyond it the oldest is deleted, since tools leave an empty one behind at each run.
 const CHANGE_SETS_MAX: usize = 50;
-/// Tools compare these words.
+/// Tools match this exact message.
 const EMPTY: &str = "The submitted information didn't contain changes. Submit different information to create a change set.";
 
 impl Request<'_> {

@@ -43,7 +43,7 @@ fn summary(stack: &Stack) -> Value {
     })
 }
 
-/// `time` is the name that the answer has for the event's time.
+/// Renders a stack event. `time` names the response field for its timestamp.
 fn shown_event(stack: &Stack, event: &Event, time: &str) -> Value {
     json!({
         "StackId": stack.arn,

@@ -152,7 +152,7 @@ impl Request<'_> {
         Ok(definition)
     }
 
-    /// None if the stack already has this definition.
+    /// The changes that a definition makes to a stack. None if the stack already has this definition.
     pub(super) fn changes(
         &self,
         stack: &Stack,

@@ -172,7 +172,7 @@ impl Service for CloudFormationService {
         NAME
     }
 
-    /// The other side would call our stacks nonexistent, so it gets no call that names one.
+    /// The forwarded endpoint does not know our stacks, so it gets no call that names one.
     fn side(&self, call: &Call) -> Side {
         let Ok(region) = self.0.region(call) else {
             return Side::There;

@@ -128,7 +128,7 @@ impl Job<'_> {
                 RemovalPolicy::Delete
             }
             RemovalPolicy::RetainExceptOnCreate => RemovalPolicy::Retain,
-            // It never became available.
+            // The resource never became available, so it gets no snapshot.
             RemovalPolicy::Snapshot if resource.physical_id().is_empty() => RemovalPolicy::Delete,
             policy => policy,
         }

@@ -13,7 +13,7 @@ use crate::model::Resource;
 use crate::references::resolve;
 
 const READY_WITHIN: Duration = Duration::from_secs(900);
-/// The logical id there. Generated names contain it, so it is short.
+/// The logical id in the forwarded stack. Generated names contain it, so it is short.
 const ID: &str = "R";
 
 impl Job<'_> {
@@ -106,7 +106,7 @@ impl Job<'_> {
                 text(&stack, "StackStatusReason")
             )));
         }
-        // Emulators pass over a type that they lack, and report success.
+        // Emulators skip a type that they lack, and report success.
         let listed = self
             .ask("DescribeStackResources", resource)
             .await?

@@ -1,4 +1,5 @@
-//! One stack at work. Every write requires the stack's revision, so a cancellation or another gateway ends the job.
+//! The job that runs one stack's operation. Every write requires the stack's revision, so a cancellation or another gateway ends
+//! the job.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -12,7 +13,7 @@ use crate::error::{Result, failed};
 use crate::model::{Resource, Stack, Status};
 use crate::region::StackRegion;
 
-/// How long a call is repeated while its API is unavailable.
+/// How long a call is retried while its API is unavailable.
 pub(super) const OUTAGE_MAX: Duration = Duration::from_secs(300);
 
 impl Jobs for StackRegion {

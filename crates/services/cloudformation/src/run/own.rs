@@ -18,7 +18,7 @@ use crate::references::{generate_secret, resolve};
 
 /// A restore or a new index may take hours.
 const READY_WITHIN: Duration = Duration::from_secs(36 * 3_600);
-/// How long a call is repeated while its resource is busy.
+/// How long a call is retried while its resource is busy.
 const BUSY_MAX: Duration = Duration::from_secs(60);
 const STEPS_MAX: usize = 2_000;
 const FAILED_STATES: [&str; 4] = ["fail", "incompatible", "inaccessible", "storage-full"];

@@ -1,4 +1,4 @@
-//! A stack's way from one status to the next.
+//! A stack's status transitions.
 
 use quorate_base::{Boxed, UnixMillis};
 use quorate_control::{CatalogError, Record, Stored, Txn};
@@ -61,7 +61,7 @@ impl Job<'_> {
             (_, Some(_)) => DeleteFailed,
         };
         let reason = match next {
-            // The cause of a rollback stays in view.
+            // Keep the rollback's cause as the status reason.
             RollbackComplete | UpdateRollbackCompleteCleanupInProgress | UpdateRollbackComplete => {
                 reason.or(self.stack().reason.clone())
             }

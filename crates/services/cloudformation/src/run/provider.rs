@@ -18,7 +18,7 @@ const NEVER_FORWARDED: [&str; 5] = [
     "AWS::Serverless::",
     "Custom::DynamoDBReplica",
 ];
-/// In every attribute of a skipped resource that may hold any text.
+/// The marker in every free-text attribute of a skipped resource.
 const SKIPPED: &str = "skipped-";
 
 #[derive(Clone, Copy)]
@@ -109,7 +109,7 @@ impl Job<'_> {
         }
     }
 
-    /// Besides other services' types, that holds for those of ours that serve a skipped resource or need Lambda.
+    /// Whether a resource may be skipped: other services' types, and ours that serve a skipped resource or need Lambda.
     pub(super) fn may_skip(&self, provider: Provider, resource: &Resource) -> bool {
         self.region.skips_other_types
             && match provider {

@@ -19,7 +19,7 @@ use crate::region::WatchRegion;
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
-/// It doubles with each attempt, so the last one comes after six minutes.
+/// The initial retry backoff. It doubles with each attempt, so the last one comes after six minutes.
 const FIRST_PAUSE_MS: u64 = 6_000;
 const ATTEMPTS_MAX: u32 = 7;
 const WAITING_MAX: usize = 2_000;

@@ -85,7 +85,7 @@ impl AlarmHistory {
 pub enum AlarmState {
     /// Within the threshold.
     Ok,
-    /// Beyond it.
+    /// Beyond the threshold.
     Alarm,
     /// Unknown.
     InsufficientData,
@@ -108,7 +108,7 @@ pub fn alarm_name(arn: &str) -> Option<&str> {
     (arn.starts_with("arn:aws:cloudwatch:") && !name.is_empty()).then_some(name)
 }
 
-/// The state of one of the region's alarms, as this gateway last heard it.
+/// The state of one of the region's alarms, from this gateway's local view.
 ///
 /// # Errors
 /// When its record cannot be read.

@@ -259,7 +259,7 @@ impl Request<'_> {
         Ok(json!({}))
     }
 
-    /// Names that do not exist are passed over, as at AWS.
+    /// Names that do not exist are skipped, as at AWS.
     async fn named(&self) -> Result<Vec<Stored<Alarm>>, Refusal> {
         let names = self.input.alarm_names.required()?;
         let mut all = self.region.catalog.list::<Alarm>().await?;

@@ -1,4 +1,4 @@
-//! The rights that each operation needs. Metrics have no ARNs.
+//! The permissions that each operation needs. Metrics have no ARNs.
 
 use quorate_control::{CatalogError, View};
 use quorate_wire::access::Need;

@@ -140,7 +140,7 @@ impl Request<'_> {
     }
 }
 
-/// Points are counted through all lines.
+/// Paginates by datapoint, counting across all time series.
 fn page(lines: Vec<(&str, Line)>, wanted: Range<usize>, is_ascending: bool) -> Value {
     let mut results = Vec::new();
     let mut counted = 0;

@@ -1,4 +1,4 @@
-//! One call, and its members.
+//! One call and its request parameters.
 
 use quorate_wire::frame::{Refusal, TagChange};
 

@@ -24,7 +24,7 @@ use crate::api::side::side_of;
 use crate::region::WatchRegion;
 
 const NAMESPACE: &str = "http://monitoring.amazonaws.com/doc/2010-08-01/";
-/// Of a request that came compressed.
+/// The limit on a compressed request's decompressed size.
 const UNPACKED_BYTES_MAX: u64 = 8 << 20;
 
 /// CloudWatch for some regions.

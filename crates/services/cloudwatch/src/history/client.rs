@@ -1,4 +1,4 @@
-//! The history as any process reaches it. Writes and reads go to all voters and wait for most, so a read sees every write.
+//! The client of the metric history. Writes and reads go to all voters and wait for a majority, so a read sees every write.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -21,9 +21,9 @@ use crate::refusal::invalid_combination;
 
 /// The history of one region.
 pub struct MetricHistory {
-    /// Its samples are sent by [`History::send_samples`].
+    /// Its samples are sent by [`MetricHistory::send_samples`].
     pub recorder: Recorder,
-    /// Users' samples. The lock makes each answer of the voters one caller's.
+    /// Users' custom samples. The lock ensures that each reply from the voters belongs to one caller.
     users: Mutex<Recorder>,
     voters: Vec<NodeInfo>,
     caller: Arc<Caller>,

@@ -59,7 +59,7 @@ fn encode(kind: u8, batch: &Batch) -> io::Result<Vec<u8>> {
     .concat())
 }
 
-/// Puts a file in place, whole or not at all.
+/// Replaces a file atomically.
 fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let draft = path.with_file_name("draft");
     let mut file = File::create(&draft)?;
@@ -77,7 +77,7 @@ impl HourFile {
         HourFile::open(path)
     }
 
-    /// Reads the headers. A torn end does not count, and the next batch takes its place.
+    /// Opens a file and reads its frame headers. A torn tail is ignored, and overwritten by the next batch.
     pub(super) fn open(path: PathBuf) -> io::Result<HourFile> {
         let file = File::options().read(true).write(true).open(&path)?;
         let size = file.metadata()?.len();

@@ -12,14 +12,14 @@ use crate::history::hour::{HourFile, NEWEST, bucket_of};
 
 pub(super) const HOUR_S: u64 = 3_600;
 pub(crate) const KEPT_S: u64 = 15 * 24 * HOUR_S;
-/// Beyond this, the oldest hours go early.
+/// The size limit of the history. Beyond it, the oldest hours are deleted early.
 const BYTES_MAX: u64 = 1 << 30;
 /// Beyond these, users' own metrics are refused.
 const HOUR_BYTES_MAX: u64 = 4 << 20;
 const SERIES_MAX: usize = 50_000;
 /// Points in one answer.
 const POINTS_MAX: usize = 500_000;
-/// A later format gets another ending, so that this release leaves its files alone.
+/// A later format gets another file extension, so that this release leaves its files alone.
 const ENDING: &str = ".v1";
 
 pub(super) struct Store {
@@ -84,7 +84,7 @@ impl Store {
         work(held.get_or_insert_default())
     }
 
-    /// Stores a batch. Returns the users' metrics for which there was no room.
+    /// Stores a batch. Returns the users' metrics for which there was no space.
     pub(super) fn write(&self, batch: Batch) -> io::Result<BTreeSet<Metric>> {
         let mut hours: BTreeMap<u64, Batch> = BTreeMap::new();
         for (metric, series) in batch.0 {
@@ -131,7 +131,7 @@ impl Store {
             let (batch, is_damaged) =
                 HourFile::open(self.path(hour))?.read(|kind| buckets.contains(&kind))?;
             if is_damaged {
-                // Its digest then differs from the other zones'.
+                // Rewrite the damaged hour. Its digest then differs from the other zones', which triggers a repair.
                 self.merge_hour(hour, Batch::default())?;
             }
             for (metric, mut series) in batch

@@ -105,7 +105,7 @@ impl Value {
         }
     }
 
-    /// One line becomes a number, and several become a line.
+    /// Reduces one time series to a scalar, or several to one series.
     fn reduce(&self, period_s: u64, reduce: fn(&[f64]) -> f64) -> Option<Value> {
         match self {
             Value::Line(line) => Some(Value::Number(reduce(&Vec::from_iter(
@@ -148,7 +148,7 @@ fn calculate(operator: &str, a: f64, b: f64) -> f64 {
     }
 }
 
-/// None if the operands do not go together.
+/// Applies a binary operator. None if the operand types are incompatible.
 pub(super) fn operate(operator: &str, left: &Value, right: &Value) -> Option<Value> {
     let (many, one, is_swapped) = match (left, right) {
         (Value::Number(a), Value::Number(b)) => {
@@ -194,7 +194,7 @@ fn deviation(values: &[f64]) -> f64 {
     .sqrt()
 }
 
-/// One of the functions that make a number of a line.
+/// Evaluates a function that reduces a time series to a scalar.
 pub(super) fn figure(function: &str, line: &Line) -> Option<f64> {
     match call(
         function,
@@ -207,7 +207,7 @@ pub(super) fn figure(function: &str, line: &Line) -> Option<f64> {
     }
 }
 
-/// The functions that choose among lines.
+/// Evaluates a function that selects among time series.
 fn pick(name: &str, mut lines: Vec<Line>, arguments: &[Value], period_s: u64) -> Option<Value> {
     let count = lines.len();
     let place = |value: &Value| {

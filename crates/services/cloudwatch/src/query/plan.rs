@@ -1,4 +1,4 @@
-//! A list of queries: checked, put in order, read from the history, and worked out.
+//! A plan for a list of metric queries: validates, orders, reads and evaluates them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -27,7 +27,7 @@ pub(crate) struct Plan {
     queries: Vec<Query>,
     /// By the id of a query, or by the key of a search.
     sources: BTreeMap<String, Source>,
-    /// Each after those that it uses.
+    /// The expressions, in dependency order.
     expressions: Vec<(String, Expression)>,
     /// The shortest of its periods.
     pub(crate) period_s: u64,
@@ -172,7 +172,7 @@ impl Plan {
         })
     }
 
-    /// The lines of the queries that return data, each with its query's id.
+    /// The time series of the queries that return data, each with its query's id.
     pub(crate) async fn run(
         &self,
         history: &MetricHistory,
@@ -220,7 +220,7 @@ impl Plan {
         sheet.work_out()
     }
 
-    /// The number of lines that it returns without any data. This finds the faults of its expressions.
+    /// A dry run without data, which finds errors in the expressions. Returns the number of result series.
     pub(crate) fn rehearse(&self) -> Result<usize, Refusal> {
         Ok(Sheet::blank(self, 0..0).work_out()?.len())
     }

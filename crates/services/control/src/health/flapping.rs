@@ -2,7 +2,7 @@
 //!
 //! Each outage may be too short for a failover, and each return too short for a write.
 
-/// Rounds of the health check with an answer, after which earlier outages are forgotten.
+/// The number of answered health check rounds, after which earlier outages are forgotten.
 const STEADY_ROUNDS: u32 = 6;
 
 /// The other voters' state in one round of the health check.
@@ -35,7 +35,7 @@ pub(super) struct FlapWatch {
 }
 
 impl FlapWatch {
-    /// Takes in a round.
+    /// Records a round, and returns the verdict on the link.
     pub(super) fn note(&mut self, peers: Peers) -> Link {
         if peers == Peers::Silent {
             self.outages += u32::from(self.answered_rounds > 0);

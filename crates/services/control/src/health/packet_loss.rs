@@ -17,7 +17,7 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(450);
 const HANDSHAKES: usize = 24;
 const LOST_MIN: usize = 3;
 
-/// Whether the links to all of these peers lose packets. One that passes none is cut, which leases find.
+/// Whether the links to all of these peers lose packets. Total loss is a partition, which leases detect.
 pub(super) async fn loses_packets(peers: Vec<SocketAddr>) -> bool {
     let lost = join_all(peers.into_iter().map(count_lost)).await;
     are_all_lossy(&lost)

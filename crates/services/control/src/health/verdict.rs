@@ -35,7 +35,7 @@ pub(super) enum Standing {
     Held,
     /// Another voter holds its lease too.
     HeldWithPeer,
-    /// The same, and it has not lost all others lately.
+    /// This node and another voter hold their leases, and this node has not been isolated recently.
     Steady,
 }
 
@@ -44,7 +44,7 @@ pub(super) enum Standing {
 pub(super) struct PeerProbe {
     /// Whether it has a local fault; none if the small call was not answered.
     pub(super) has_local_fault: Option<bool>,
-    /// Whether its latest answer, in any round, said that it has none.
+    /// Whether the peer's latest reply, in any round, reported no local fault.
     pub(super) was_sound: bool,
     /// Whether its answers took long enough for a packet to have been lost.
     pub(super) is_slow: bool,

@@ -169,7 +169,7 @@ fn text(of: &str, mut raw: &[u8]) -> Coded<String> {
     })
 }
 
-/// As PostgreSQL prints it in UTC.
+/// Formats a range value as PostgreSQL does in UTC.
 fn range(of: &Type, raw: &[u8]) -> Coded<String> {
     let Range::Nonempty(lower, upper) = range_from_sql(raw)? else {
         return Ok(String::from("empty"));

@@ -44,7 +44,7 @@ impl Session for Scripted {
     }
 }
 
-/// The sessions have no free place, so they never connect.
+/// The pool has no free slot, so it never opens a real connection.
 pub(crate) fn scripted() -> (Arc<Sessions>, Held, Transcript) {
     let sessions = Sessions {
         state: Mutex::default(),

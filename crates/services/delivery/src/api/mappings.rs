@@ -216,7 +216,7 @@ impl Request<'_> {
             input.event_source_arn.admits(&it.stream_arn)
                 && self.function_arn().is_none_or(|arn| arn == it.function_arn)
         })?;
-        // A list that is joined with the other side's has that side's marker, so ours must be whole.
+        // A list that is merged with the forwarded endpoint's uses that endpoint's marker, so ours must fit in one page.
         let size = input
             .max_items
             .within(1..=10_000)?

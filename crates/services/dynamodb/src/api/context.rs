@@ -1,4 +1,4 @@
-//! What a handler works with: the region and the caller.
+//! A handler's context: the region and the caller.
 
 use std::sync::OnceLock;
 
@@ -66,7 +66,7 @@ impl Context<'_> {
         .to_string()
     }
 
-    /// The refusal of what belongs to another account.
+    /// The error for a resource of another account.
     pub(crate) fn access_denied(&self, arn: &str) -> ApiError {
         let account = self.account;
         let operation = self.operation;
@@ -87,9 +87,9 @@ impl Context<'_> {
 
 /// Why an attempt did not succeed.
 pub(crate) enum Attempt {
-    /// Another writer came first.
+    /// A write conflict, which is retried.
     Conflict(String),
-    /// The caller is told.
+    /// An error to return to the caller.
     Failed(ApiError),
 }
 

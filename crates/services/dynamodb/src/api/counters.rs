@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use http::StatusCode;
 
-/// The operations that are told apart.
+/// The operations that get their own metric label.
 pub(super) const OPERATIONS: [&str; 50] = [
     "BatchExecuteStatement",
     "BatchGetItem",
@@ -60,7 +60,7 @@ pub(super) const OPERATIONS: [&str; 50] = [
     "UpdateTimeToLive",
     OTHER,
 ];
-/// Whatever else was called.
+/// The label for all other operations.
 const OTHER: &str = "Other";
 /// Classes of status.
 const STATUSES: [&str; 3] = ["2xx", "4xx", "5xx"];
@@ -84,7 +84,7 @@ struct Operation {
     sum_us: AtomicU64,
 }
 
-/// What one operation's counts are at one moment.
+/// A snapshot of one operation's counters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Counts {
     /// The operation.
@@ -95,7 +95,7 @@ pub struct Counts {
     pub within: Vec<(u64, u64)>,
     /// All answers.
     pub count: u64,
-    /// What they took together.
+    /// The sum of all latencies, in microseconds.
     pub sum_us: u64,
 }
 

@@ -11,7 +11,7 @@ use http::header::{ACCEPT_ENCODING, CONTENT_ENCODING};
 
 use crate::api::error::ApiError;
 
-/// Bytes that a compressed body may unfold to: as many as a plain one may have.
+/// Bytes that a compressed body may decompress to: as many as a plain one may have.
 const BODY_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Answers below this are sent as they are: compressing them costs more than it saves.
 const COMPRESSED_BYTES_MIN: usize = 1_024;
@@ -19,7 +19,7 @@ const COMPRESSED_BYTES_MIN: usize = 1_024;
 /// The body as the operation reads it.
 ///
 /// # Errors
-/// When it says that it is compressed and is not, or unfolds to more than a body may have.
+/// When it says that it is compressed and is not, or decompresses to more than a body may have.
 pub(crate) fn unpack(headers: &HeaderMap, body: &Bytes) -> Result<Bytes, ApiError> {
     let encoding = headers.get(CONTENT_ENCODING).map(|v| v.as_bytes());
     match encoding {

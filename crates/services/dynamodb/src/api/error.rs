@@ -24,9 +24,9 @@ pub(crate) struct ApiError {
     namespace: &'static str,
     /// AWS's code, as in `ResourceNotFoundException`.
     pub code: &'static str,
-    /// AWS's sentence.
+    /// AWS's error message.
     pub message: String,
-    /// Further members of the answer, as `CancellationReasons` and `Item`.
+    /// Further fields of the response, such as `CancellationReasons` and `Item`.
     pub members: Map<String, Value>,
 }
 
@@ -112,12 +112,12 @@ impl ApiError {
         )
     }
 
-    /// `ValidationException` about what parameters mean together.
+    /// `ValidationException` for an invalid combination of parameters.
     pub(crate) fn invalid(what: impl std::fmt::Display) -> ApiError {
         ApiError::validation(format!("One or more parameter values were invalid: {what}"))
     }
 
-    /// A member of a request that AWS may know and this region does not.
+    /// The error for a request parameter that AWS may support and Quorate does not.
     pub(crate) fn not_offered(member: &str) -> ApiError {
         ApiError::invalid(format_args!(
             "This region does not offer {member}: it must not be specified"
@@ -139,7 +139,7 @@ impl ApiError {
         }
     }
 
-    /// Adds a member to the answer.
+    /// Adds a field to the error response.
     pub(crate) fn with(mut self, name: &str, value: Value) -> ApiError {
         self.members.insert(name.to_owned(), value);
         self
@@ -153,7 +153,7 @@ impl ApiError {
             json!(format!("{}{}", self.namespace, self.code)),
         );
         if !self.message.is_empty() {
-            // AWS spells the member with a capital in these.
+            // AWS capitalizes the message field in these errors.
             let capital = [
                 "TransactionCanceledException",
                 "SerializationException",

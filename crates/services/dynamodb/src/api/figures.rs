@@ -1,4 +1,4 @@
-//! How much tables hold, as far as it is known.
+//! Approximate item counts and sizes of tables.
 
 use std::collections::HashMap;
 use std::pin::Pin;
@@ -11,17 +11,17 @@ use crate::messages::{Answer, Op};
 use crate::model::{IndexNumber, PartitionNumber, TableNumber};
 use crate::routing::{Destination, PartitionCalls};
 
-/// For so long figures are shown again before partitions are asked anew.
+/// How long cached statistics are served before the partitions are queried again.
 const FRESH_FOR: Duration = Duration::from_secs(1);
-/// Longest wait for the partitions of one table; what has not answered keeps its last figures.
+/// The timeout for one table's partitions. One that has not replied keeps its last statistics.
 const ASK_TIMEOUT: Duration = Duration::from_millis(250);
 /// Tables whose figures are kept; beyond, the stale ones are forgotten.
 const TABLES_MAX: usize = 1_000;
 
-/// What the API asks about the items that it does not see.
+/// The API's source of tables' item counts and sizes.
 pub trait TableFigures: Send + Sync {
-    /// Brings the figures of the table of that name forward, as far as its partitions answer soon. AWS's `ItemCount` and
-    /// `TableSizeBytes` are hours old; these are a second old.
+    /// Refreshes a table's statistics from the partitions that reply in time. AWS's `ItemCount` and `TableSizeBytes` are hours
+    /// old; these are a second old.
     fn refresh<'a>(&'a self, name: &'a str) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
 
     /// Items and bytes of a table (`IndexNumber::TABLE`) or of one of its global indexes, by the last answers of its
@@ -29,7 +29,7 @@ pub trait TableFigures: Send + Sync {
     fn figures(&self, table: TableNumber, index: IndexNumber) -> (u64, u64);
 }
 
-/// Where nothing reports: everything is empty.
+/// A stub that reports every table as empty.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct NoFigures;
 
@@ -43,13 +43,13 @@ impl TableFigures for NoFigures {
     }
 }
 
-/// Figures that the partitions themselves give, when they are asked for.
+/// Table statistics, fetched from the partitions on demand.
 pub struct PartitionFigures {
     calls: Arc<PartitionCalls>,
     tables: Mutex<HashMap<TableNumber, Held>>,
 }
 
-/// What one partition holds.
+/// One partition's item count and size.
 #[derive(Debug, Clone, Copy)]
 struct Counted {
     index: IndexNumber,
@@ -65,7 +65,7 @@ struct Held {
 }
 
 impl PartitionFigures {
-    /// Figures of the region that is called so.
+    /// Creates the statistics cache for the region that `calls` reaches.
     #[must_use]
     pub fn new(calls: Arc<PartitionCalls>) -> PartitionFigures {
         PartitionFigures {
@@ -74,7 +74,7 @@ impl PartitionFigures {
         }
     }
 
-    /// Whether to ask now; then nobody else does for a while.
+    /// Whether a refresh is due. If so, claims it, so that other callers skip it for a while.
     fn is_due(&self, table: TableNumber) -> bool {
         let now = Instant::now();
         let mut tables = self.tables.lock().expect("no holder panics");

@@ -11,7 +11,7 @@ use quorate_dynamo_lang::AttributeValue;
 
 use crate::model::{IndexNumber, KeyRole, Ranking, TableNumber, TableRecord};
 
-/// For each rule. A key with more than 2 / `KEYS_MAX` of the total is never lost.
+/// The most keys tracked per rule. A key with more than 2 / `KEYS_MAX` of the total is never lost.
 const KEYS_MAX: usize = 512;
 
 /// The key of a request, where Contributor Insights is enabled.
@@ -67,9 +67,9 @@ pub struct KeyCounts {
 
 #[derive(Debug, Default)]
 struct Count {
-    /// Since the key was last evicted.
+    /// The key's count since it was last evicted.
     exact: u64,
-    /// The same, less all decrements.
+    /// The key's count, less all decrements.
     credit: u64,
 }
 

@@ -1,6 +1,6 @@
 //! The DynamoDB API: JSON 1.0 in, JSON 1.0 out.
 //!
-//! Owns what is said on the wire: names, validation and its order, AWS's words. Must not know where items are.
+//! Owns the wire protocol: names, validation and its order, AWS's error messages. Must not know where items are.
 
 mod constraints;
 mod context;

@@ -26,7 +26,7 @@ use crate::api::region::DynamoDbRegion;
 use crate::api::{permissions, streams};
 use crate::model::TableNumber;
 
-/// What the names of the operations of DynamoDB Streams begin with.
+/// The target prefix of DynamoDB Streams operations.
 const STREAMS: &str = "DynamoDBStreams_20120810.";
 
 static TARGET: http::HeaderName = http::HeaderName::from_static("x-amz-target");
@@ -51,7 +51,7 @@ impl DynamoDbService {
         }
     }
 
-    /// What was called, and how it ended.
+    /// Counters of calls by operation and status.
     #[must_use]
     pub fn counters(&self) -> Arc<Counters> {
         self.counters.clone()

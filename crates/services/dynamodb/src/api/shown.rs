@@ -1,4 +1,4 @@
-//! What many answers have alike: times, pages, members that are left out.
+//! Shared response formatting: timestamps, pagination and omitted fields.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 
-/// An answer without the members that have no value.
+/// Removes null fields from a response.
 pub(crate) fn present(value: Value) -> Value {
     match value {
         Value::Object(members) => {

@@ -29,7 +29,7 @@ pub(super) enum Of {
     /// A global index, or the table itself.
     Index(TableNumber, IndexNumber),
     Operation(TableNumber, &'static str),
-    /// With its tap's id.
+    /// A stream, identified by its table and its tap's id.
     Stream(TableNumber, u64),
 }
 

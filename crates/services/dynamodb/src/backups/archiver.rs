@@ -2,7 +2,7 @@
 //!
 //! Invariants
 //! - Partitions release changes only after the catalog says that the archive has them.
-//! - A base counts only together with the log up to its end.
+//! - A base is usable only together with the log up to its end.
 //! - An object is removed only after the catalog has ceased to count on it.
 
 use std::ops::Range;
@@ -23,7 +23,7 @@ use crate::model::{
 };
 use crate::routing::{Destination, RouteError};
 
-/// Items in one file of a base: what a node's disk must have room for.
+/// The size limit of one file of a base backup. A node's disk needs this much free space.
 const FILE_BYTES_MAX: u64 = 256 << 20;
 
 /// Takes the next step, and notes in the record why it failed.
@@ -89,7 +89,7 @@ impl Archiver<'_> {
         Ok(())
     }
 
-    /// Makes a continuous backup that of a deleted table when that is due, and sees that the backup has its moment.
+    /// Converts a continuous backup into a deleted table's backup when that is due, and fixes the backup's point in time.
     async fn settle_point(&mut self) -> Result<(), JobError> {
         let catalog = &self.site.catalog;
         let table = catalog
@@ -234,7 +234,8 @@ impl Archiver<'_> {
                 let name = backup.log_file(chain.log.end)?;
                 chain.log.end += 1;
                 match file.store(site, &name).await {
-                    // An attempt that died before it told the catalog had begun at the same places: its file is as good.
+                    // An earlier attempt stored the file but died before updating the catalog. It began at the same positions, so
+                    // its file is equally valid.
                     Err(JobError::Archive(ArchiveError::AlreadyThere { .. })) => {
                         chain.end = FileReader::fetch(site, None, &name).await?.end;
                         continue;
@@ -323,7 +324,7 @@ impl Archiver<'_> {
         self.note(&chain).await
     }
 
-    /// Removes what attempts before this one have stored, unless it counts.
+    /// Removes the base files of earlier attempts, unless the chain uses them.
     async fn remove_bases(&self, before: u64) -> Result<(), JobError> {
         let archive = self.site.archive()?;
         let backup = self.backup();
@@ -342,7 +343,7 @@ impl Archiver<'_> {
         Ok(())
     }
 
-    /// By their numbers: 35 days have more files than the archive lists at once.
+    /// Removes log files by number: 35 days have more files than the archive lists at once.
     async fn remove_log(&self, files: Range<u64>) -> Result<(), JobError> {
         for number in files {
             self.site

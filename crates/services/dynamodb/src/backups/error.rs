@@ -35,7 +35,7 @@ pub(super) enum JobError {
 }
 
 impl JobError {
-    /// Whether another attempt may go through without anybody's help.
+    /// Whether the error is transient, so that a retry may succeed.
     pub(super) fn passes(&self) -> bool {
         matches!(self, JobError::Neighbour(error) if !error.is_final())
             || matches!(

@@ -23,7 +23,7 @@ pub(crate) const RECOVERY: &str = "dynamodb.recovery";
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Recovery {
     pub(crate) table: TableRecord,
-    /// Its continuous backup, and the moment that has all acknowledged writes.
+    /// Its continuous backup, and a timestamp that covers all acknowledged writes.
     pub(crate) backup: Option<(Backup, UnixMillis)>,
 }
 

@@ -59,7 +59,7 @@ pub(super) struct FileReader {
 }
 
 impl FileReader {
-    /// From this region's archive, or from a neighbour's.
+    /// Fetches a backup file from this region's archive, or from a neighbour's.
     pub(super) async fn fetch(
         site: &Site,
         far: Option<&Neighbour>,
@@ -87,7 +87,7 @@ impl FileReader {
 
     /// The next changes; none at the end.
     pub(super) async fn next(&mut self) -> io::Result<Option<Vec<Change>>> {
-        // A job can be ended only where it waits.
+        // A job can be cancelled only at an await point.
         tokio::task::yield_now().await;
         if self.from.fill_buf()?.is_empty() {
             return Ok(None);

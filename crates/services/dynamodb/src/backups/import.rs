@@ -1,4 +1,4 @@
-//! Fills a new table from the files of a bucket. What is no item is counted, named in a log, and skipped.
+//! Fills a new table from the files of a bucket. An invalid item is counted, named in a log, and skipped.
 
 use serde_json::json;
 
@@ -61,7 +61,7 @@ pub(super) async fn import(
                 }
                 Err(why) => log.note(key, line, &why),
             }
-            // A job can be ended only where it waits.
+            // A job can be cancelled only at an await point.
             tokio::task::yield_now().await;
         }
     }
@@ -88,7 +88,7 @@ impl ImportLog {
         let Some(first) = self.lines.lines().next().map(str::to_owned) else {
             return self.tally;
         };
-        // A bucket that can only be read must not cost the table.
+        // A read-only bucket must not fail the import.
         let log = match bucket.put(key, self.lines.into()).await {
             Ok(()) => format!("Please check {key} in the bucket for more details."),
             Err(error) => format!("Their log was not written: {error}."),

@@ -21,7 +21,7 @@ pub(super) async fn step(site: &Site, name: &str, index: IndexNumber) -> Result<
         Ok(true) => return Ok(()),
         Ok(false) => {}
         Err(error @ (JobError::Catalog(_) | JobError::Route(_))) => return Err(error),
-        // The outboxes grow while the job fails, and the logs need no room for sorting.
+        // The outboxes grow while the job fails, and the logs need no disk space for sorting.
         Err(error) => tracing::warn!(table = name, %error, "an index is filled without seeds"),
     }
     let use_logs = |now: &mut TableRecord| {
@@ -31,7 +31,7 @@ pub(super) async fn step(site: &Site, name: &str, index: IndexNumber) -> Result<
     seeding::forget_successors(site, &mut partitions_of(site, &table.record, index).await?).await
 }
 
-/// False if seeds are not the way.
+/// Bulk-loads the index from seeds. False if it should be backfilled through the logs instead.
 async fn seed(
     site: &Site,
     table: &Stored<TableRecord>,

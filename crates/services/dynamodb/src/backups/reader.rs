@@ -1,4 +1,4 @@
-//! What a backup says of one moment, or of the time between two.
+//! Reads a backup's items at a point in time, or its changes between two.
 
 use tempfile::TempDir;
 
@@ -11,7 +11,7 @@ use crate::backups::file::FileReader;
 use crate::backups::site::Site;
 use crate::model::{Backup, BackupPoint, BackupState, Base};
 
-/// The time between two questions about another region's backup.
+/// The polling interval for another region's backup.
 const ASK_EVERY: std::time::Duration = std::time::Duration::from_secs(1);
 
 pub(super) struct BackupReader<'a> {
@@ -24,7 +24,7 @@ pub(super) struct BackupReader<'a> {
 }
 
 impl<'a> BackupReader<'a> {
-    /// Waits until the archive has the moment.
+    /// Opens a backup, waiting until the archive reaches the target time.
     pub(super) async fn open(
         site: &'a Site,
         of: &BackupPoint,
@@ -65,10 +65,10 @@ impl<'a> BackupReader<'a> {
         })
     }
 
-    /// Hands over each item of the moment once, as a change that makes it.
+    /// Emits each item as of the target time once, as a change that creates it.
     ///
-    /// The base was copied while items changed, so the log decides about every item that it names: by the item's last change up
-    /// to the moment, else by what its first later change found.
+    /// The base is a fuzzy copy, so the log decides every item that it mentions: by the item's last change up to the target time,
+    /// or else by the old image of its first later change.
     pub(super) async fn items(
         &self,
         mut each: impl AsyncFnMut(Change) -> Result<(), JobError>,
@@ -118,7 +118,7 @@ impl<'a> BackupReader<'a> {
         Ok(())
     }
 
-    /// Hands over one change for each item that changed from `from` on and before the moment.
+    /// Emits one change for each item that changed from `from` on and before the target time.
     pub(super) async fn changes(
         &self,
         from: UnixMillis,
@@ -135,7 +135,7 @@ impl<'a> BackupReader<'a> {
         self.hand_over(each).await
     }
 
-    /// Reads the log from the base for `from` on, up to the end of that base and past the moment. Returns the base.
+    /// Reads the log from the base for `from` on, up to the end of that base and past the target time. Returns the base.
     async fn read_log(
         &self,
         from: UnixMillis,

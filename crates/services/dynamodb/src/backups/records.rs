@@ -6,7 +6,7 @@ use quorate_control::{Catalog, CatalogError, Stored, Txn, View};
 use crate::model::{Backup, BackupState, Filling, TableRecord, Transfer, Way};
 use crate::routing::{PartitionCalls, RouteError};
 
-/// Gives a backup its moment, unless it has one by then.
+/// Fixes a backup's point in time, unless it already has one.
 pub(crate) async fn fix_point(
     catalog: &Catalog,
     calls: &PartitionCalls,
@@ -21,14 +21,15 @@ pub(crate) async fn fix_point(
     Ok(catalog.update(&backup.id(), set).await?.record)
 }
 
-/// The moment of a continuous backup that has all of its table's acknowledged writes. Its reader waits until the archive has it.
+/// A timestamp in a continuous backup that covers all of its table's acknowledged writes. A reader waits until the archive
+/// reaches it.
 pub(crate) async fn present(
     calls: &PartitionCalls,
     table: &TableRecord,
     backup: &Backup,
 ) -> UnixMillis {
     calls.fix_point(&backup.table_name, table).await.unwrap_or_else(|error| {
-        // A table that has lost its quorum is just the one that people need back.
+        // Continue anyway: a table that has lost its quorum is exactly the one that users need to restore.
         tracing::warn!(table = backup.table_name, %error, "a table is recovered from what is archived");
         backup.window(UnixMillis::now()).1
     })
@@ -54,8 +55,8 @@ pub(crate) async fn close(
     catalog.commit(txn).await.map(drop)
 }
 
-/// Whether a restore or an export reads a backup. Who begins one writes the backup's record again, so the answer holds for as
-/// long as a record that was read before the call is unchanged.
+/// Whether a restore or an export reads a backup. Starting one rewrites the backup's record, so the answer holds for as long as a
+/// record that was read before the call is unchanged.
 pub(crate) fn is_read(view: &View, id: &str) -> Result<bool, CatalogError> {
     let restores = |table: &Stored<TableRecord>| matches!(&table.record.filling, Some(Filling::Restore { from, .. }) if from.backup == id);
     let exports = |Stored { record, .. }: &Stored<Transfer>| {

@@ -12,12 +12,12 @@ use crate::backups::reader::BackupReader;
 use crate::backups::site::Site;
 use crate::model::{BackupPoint, FailedRestore, Filling, Resumed, TableRecord, TableStatus};
 
-/// Attempts in a row that may fail for a reason that does not pass by itself, such as a damaged object.
+/// Attempts in a row that may fail with a non-transient error, such as a damaged object.
 const ATTEMPTS_MAX: u32 = 6;
-/// The time between two of them: an archive's file system may be on its way back.
+/// The delay between attempts: the archive's file system may be recovering.
 const ATTEMPT_PAUSE: Duration = Duration::from_secs(5);
 
-/// Lets the table become active, or gives the restore up. An error that passes by itself is left to the job's next step.
+/// Lets the table become active, or gives the restore up. A transient error is left to the job's next step.
 pub(super) async fn restore(site: &Site, name: &str) -> Result<(), JobError> {
     let Some(table) = site.catalog.read::<TableRecord>(name).await? else {
         return Ok(());
@@ -118,7 +118,7 @@ async fn resume(
         ..table.record.clone()
     };
     let backup = resumed.begin(name, &mut record);
-    // They must have their taps before the first client writes.
+    // The partitions must capture changes before the first client writes.
     site.calls.extents(name, &record, None).await?;
     let txn = Txn::new().replace(&table, &record);
     let txn = backup

@@ -25,7 +25,7 @@ use crate::model::{
 };
 
 const POLL_EVERY: Duration = Duration::from_millis(500);
-/// The time between two steps of a job: so old a change gets at most before it goes to the archive.
+/// The interval between a job's steps, which bounds how long a change waits to be archived.
 const STEP_EVERY: Duration = Duration::from_secs(5);
 /// Jobs of one kind that run at once. Restores wait for backups, so the kinds do not share one bound.
 const RUNNING_MAX: usize = 4;
@@ -54,7 +54,7 @@ struct Step {
 }
 
 impl Job {
-    /// Jobs pack and unpack files, so each has a thread of its own: the node's threads have leases to keep.
+    /// Jobs compress and decompress files, so each has a thread of its own: the node's threads must stay free to renew leases.
     fn begin(self, site: Arc<Site>) -> Step {
         let stop = CancellationToken::new();
         let guard = stop.clone().drop_guard();

@@ -1,4 +1,5 @@
-//! Fills a large table or index past its partitions' logs: new partitions are made from seeds, and take the place of the empty ones.
+//! Bulk-loads a large table or index, bypassing its partitions' Raft logs: new partitions are made from seeds, and take the place
+//! of the empty ones.
 //!
 //! Invariants
 //! - Each attempt has a table number of its own, so the rows of two attempts never meet.

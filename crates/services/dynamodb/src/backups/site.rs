@@ -1,4 +1,4 @@
-//! What jobs work with.
+//! The dependencies of backup jobs.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use crate::backups::error::JobError;
 use crate::model::Backup;
 use crate::routing::PartitionCalls;
 
-/// A node as the place of jobs.
+/// The node on which backup jobs run.
 pub struct Site {
     pub(crate) own: NodeId,
     /// The jobs that fill a table or an index here.
     pub(crate) fills: watch::Sender<Vec<String>>,
-    /// A folder for files on their way. It is emptied at each start.
+    /// A folder for temporary files. It is emptied at each start.
     pub(crate) scratch: PathBuf,
     /// The time between two full copies of a table that changes.
     pub(crate) base_every: Duration,
@@ -47,7 +47,7 @@ impl Backup {
         Ok(format!("{}/{below}", self.folder()).parse()?)
     }
 
-    /// The names of the objects that its moments from `earliest` on need.
+    /// The names of the objects needed to restore to `earliest` or later.
     pub(crate) fn objects_since(&self, earliest: UnixMillis) -> Vec<String> {
         let chain = self.chain.since(earliest);
         let log = chain

@@ -1,4 +1,4 @@
-//! Carries an export or an import out, and writes down what it came to.
+//! Runs an export or an import, and records its result.
 
 use quorate_archive::ArchiveError;
 use quorate_base::UnixMillis;
@@ -9,7 +9,7 @@ use crate::backups::site::Site;
 use crate::backups::{export, import};
 use crate::model::{DAY_MS, Filling, TableRecord, TableStatus, Tally, Transfer, Way};
 
-/// How long one that has ended is told of, as at AWS.
+/// How long a finished transfer's record is kept, as at AWS.
 const KEPT_MS: u64 = 90 * DAY_MS;
 
 /// Whether it is to be carried out, or forgotten.
@@ -64,7 +64,7 @@ pub(super) async fn step(site: &Site, id: &str) -> Result<(), JobError> {
     Ok(written.await?)
 }
 
-/// What a transfer comes to with this error, unless it is to be tried again.
+/// The result of a transfer that failed with this error, unless it is to be retried.
 fn failed(error: JobError) -> Result<Tally, JobError> {
     let code = match &error {
         _ if error.passes() => return Err(error),

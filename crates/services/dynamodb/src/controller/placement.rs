@@ -11,9 +11,9 @@ use crate::model::{HomeId, PartitionRecord, Throughput};
 
 /// Replicas of a partition.
 const REPLICAS_MAX: usize = 3;
-/// What one partition serves a second, by AWS's own figures.
+/// Read units per second that one partition serves, according to AWS.
 const PARTITION_READ: u64 = 3_000;
-/// What one partition serves a second, by AWS's own figures.
+/// Write units per second that one partition serves, according to AWS.
 const PARTITION_WRITE: u64 = 1_000;
 /// Partitions that a table or an index begins with at most.
 const PARTITIONS_MAX: u64 = 128;
@@ -42,7 +42,7 @@ pub struct Placement {
     homes: BTreeMap<NodeId, HomeId>,
 }
 
-/// What a node has.
+/// A node's load, as placement counts it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Load {
     replicas: u64,
@@ -73,7 +73,7 @@ impl Placement {
         placement
     }
 
-    /// The same, with the folders that replicas are made in.
+    /// Adds the ids of the nodes' data folders, in which replicas are created.
     #[must_use]
     pub fn with_homes(mut self, homes: BTreeMap<NodeId, HomeId>) -> Placement {
         self.homes = homes;

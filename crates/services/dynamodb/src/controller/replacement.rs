@@ -1,4 +1,4 @@
-//! Where a replica goes whose node stays away, or has lost what it had. Pure.
+//! Chooses a new node for a replica whose node stays down, or has lost its data. Pure.
 //!
 //! Invariants
 //! - A partition has one move at a time, none while it splits, and none that its other replicas could not agree on.
@@ -20,7 +20,7 @@ pub(crate) const MOVES_MAX: usize = 16;
 pub enum Presence {
     /// It renews its session.
     Here,
-    /// It does not, and may come back.
+    /// It does not renew its session, and may come back.
     Away,
     /// It has been away for so long that its replicas go elsewhere.
     Gone,
@@ -31,15 +31,15 @@ pub enum Presence {
 pub struct NodeSeen {
     /// Whether it is there.
     pub presence: Presence,
-    /// What its replicas are made in; none before it has told.
+    /// The id of its data folder; none until it has reported one.
     pub home: Option<HomeId>,
 }
 
 /// All registered nodes.
 pub type Nodes = BTreeMap<NodeId, NodeSeen>;
 
-/// What a partition's move is to become: none when all stays as it is, `Some(None)` when the move is given up.
-/// `may_begin` says whether a partition without a move may get one.
+/// Decides a partition's next replica move: none when all stays as it is, `Some(None)` when the move is given up. `may_begin`
+/// says whether a partition without a move may get one.
 #[must_use]
 pub fn decide_move(
     record: &PartitionRecord,
@@ -92,7 +92,7 @@ impl ReplacementFacts<'_> {
     fn begin(&self, node: &NodeId, placement: &Placement) -> Option<Move> {
         let others = self.record.replicas.iter().filter(|other| *other != node);
         let sound = others.filter(|other| self.is_sound(other)).count();
-        // The others have to agree on it.
+        // The remaining replicas need a quorum to agree on the move.
         if 2 * sound <= self.record.replicas.len() {
             return None;
         }
@@ -113,7 +113,7 @@ impl ReplacementFacts<'_> {
         })
     }
 
-    /// What becomes of a move whose newcomer is away or has lost what it had.
+    /// Amends a move whose target node is down or has lost its data.
     fn amend(&self, moving: &Move, placement: &Placement) -> Option<Option<Move>> {
         if self.presence(&moving.joins) == Presence::Gone {
             let returned = moving.leaves != moving.joins && self.is_sound(&moving.leaves);

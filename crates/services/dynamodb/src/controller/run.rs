@@ -1,4 +1,4 @@
-//! The decisions about tables and their partitions that are due at one moment.
+//! One round of the controller: plans the changes that are due to tables and their partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,13 +15,13 @@ use crate::model::{
     HomeId, IdCounter, NodeHome, PartitionRecord, TableRecord, TtlStatus, is_deleted,
 };
 
-/// Longest time between two looks: sessions end without a word, and some steps wait for a time, not for a change.
+/// The longest polling interval: sessions expire without a notification, and some steps wait for a deadline.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// Deleted tables that stay for their streams. Each keeps its replicas running, and test suites delete thousands.
 const DELETED_MAX: usize = 200;
 
-/// What the controller goes by.
+/// The table controller's configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ControllerConfig {
     /// How long a node may stay away before its replicas go elsewhere.
@@ -36,7 +36,7 @@ pub struct TableController {
     tables: Mirror<TableRecord>,
     partitions: Mirror<PartitionRecord>,
     homes: Mirror<NodeHome>,
-    /// The nodes at the last look, when nothing was due: nothing is until something changes. None after a decision.
+    /// The nodes at the last poll, when nothing was due: nothing is until something changes. None after a decision.
     settled: Option<Nodes>,
 }
 
@@ -64,8 +64,7 @@ impl TableController {
         Placement::new(&placeable(nodes), all).with_homes(homes(nodes))
     }
 
-    /// What is known of the nodes. One that is to leave the region counts as gone already: its replicas go elsewhere while it
-    /// serves.
+    /// The nodes' states. One that is to leave the region counts as gone already: its replicas go elsewhere while it serves.
     fn nodes(&self, roster: &Roster) -> Nodes {
         let presence = |node: &NodeId, alive: bool| match alive {
             _ if roster.leaves(node) => Presence::Gone,
@@ -181,7 +180,7 @@ impl TableController {
 
 impl Controller for TableController {
     fn plans(&mut self, view: &View, roster: Roster) -> Result<Vec<Plan>, CatalogError> {
-        // Whatever fails below, the next look looks at everything.
+        // If anything below fails, the next poll makes a full pass.
         let settled = self.settled.take();
         let records_changed = self.refresh(view)?;
         let nodes = self.nodes(&roster);
@@ -264,10 +263,9 @@ fn homes(nodes: &Nodes) -> BTreeMap<NodeId, HomeId> {
     homes.collect()
 }
 
-/// The nodes that replicas may be placed on: those that are there, and those of a zone in which none is: a partition has
-/// a replica there all the same, which is brought forward once its node is back. Of each it must be known what replicas
-/// are made in there: one that has lost its replica since must not take it for an empty one. Nobody is left out for having
-/// told that a moment later: a partition keeps the number of replicas that it is made with.
+/// The nodes that may get replicas: live ones, and those of a zone without a live node, whose replica catches up when the node
+/// returns. Each node's data folder id must be known, so that it cannot mistake a lost replica for a new one. No node is skipped
+/// for reporting that id late, because a partition keeps its initial number of replicas.
 fn placeable(nodes: &Nodes) -> Vec<NodeId> {
     let begins = |seen: &NodeSeen| seen.presence == Presence::Here && seen.home.is_none();
     let lost = nodes

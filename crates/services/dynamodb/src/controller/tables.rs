@@ -22,7 +22,7 @@ use crate::model::{
     TableRecord, TableStatus, Throughput, TtlStatus, deleted_id, is_deleted,
 };
 
-/// How long a switch of expiry takes. AWS says up to an hour; it must only outlast the caches of who looks for expired items.
+/// How long enabling or disabling TTL takes. AWS says up to an hour; it need only outlast the caches of the TTL sweepers.
 const TTL_SWITCH_MS: u64 = 1_000;
 
 /// One change of the catalog.
@@ -40,7 +40,7 @@ pub enum TableChange {
     RemovePartition(Stored<PartitionRecord>),
 }
 
-/// What is to be done about a table, whole or not at all.
+/// The changes to make to a table, atomically.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct TableDecision {
     /// The changes; none when there is nothing to do.
@@ -147,7 +147,7 @@ struct Step<'a> {
 impl Step<'_> {
     fn take_apart(&mut self, now: UnixMillis) {
         if self.record.global.is_some() {
-            // Its partitions must say that other regions have all of its writes, even if it was only just asked for.
+            // Its partitions must say that other regions have all of its writes, even if it was only just created.
             self.serves_or_place(IndexNumber::TABLE, &self.table.record.throughput);
             return;
         }

@@ -16,7 +16,7 @@ use crate::global::messages::{AsJson, VISIT, Visited};
 use crate::global::region::{Region, no_member};
 use crate::model::{Global, TableRecord};
 
-/// Longest time between two looks at who leads the catalog.
+/// The longest interval between checks of the catalog's leadership.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 /// Pause between two rounds while nothing changes, and while a member comes or goes.
 const ROUND_EVERY: Duration = Duration::from_secs(3);

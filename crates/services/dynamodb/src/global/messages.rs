@@ -1,4 +1,4 @@
-//! What nodes of different regions say to each other. Each answer is a `Result` with a `Trouble`.
+//! RPC messages between nodes of different regions. Each reply is a `Result` with a `Trouble`.
 
 use serde::de::{DeserializeOwned, Error as _};
 use serde::ser::Error as _;
@@ -9,14 +9,14 @@ use quorate_dynamo_store::MemberId;
 
 use crate::model::{Global, TableRecord};
 
-/// A table's name, answered with [`Looked`].
+/// A table's name, answered with [`Polled`].
 pub(crate) const POLL: &str = "dynamodb.global.look";
 /// [`Visit`], answered with [`Visited`].
 pub(super) const VISIT: &str = "dynamodb.global.visit";
 /// An [`Address`] and an `Ask`, answered with a `Reply`.
 pub(super) const ASK: &str = "dynamodb.global.ask";
 
-/// What `UpdateTable` wants to know of a region before it adds or deletes a replica there.
+/// The facts that `UpdateTable` needs from a region before it adds or deletes a replica there.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Polled {
     pub(crate) has_table: bool,
@@ -33,9 +33,9 @@ pub(super) struct Address {
     pub(super) table: String,
 }
 
-/// With the visitor's own table.
+/// A gossip request: the receiver's address, and the sender's table record.
 pub(super) type Visit = (Address, AsJson<TableRecord>);
-/// None when the region does not have that member.
+/// The reply to a gossip request. None if the region does not have that replica.
 pub(super) type Visited = Option<(AsJson<Global>, Option<Standing>)>;
 
 /// A record as the catalog has it. Records leave out empty fields, which the calls' own encoding cannot do.

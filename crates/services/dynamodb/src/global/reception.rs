@@ -1,4 +1,4 @@
-//! What any node answers to other regions.
+//! Every node's RPC handlers for other regions.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! This region's tables and its ways to other regions, as one node reaches them.
+//! This region's tables and its links to other regions, as one node reaches them.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -13,7 +13,7 @@ use crate::messages::{Answer, Op};
 use crate::model::{Global, IndexNumber, TableRecord};
 use crate::routing::{Destination, PartitionCalls, TableRoute};
 
-/// What global tables work with on a node.
+/// A node's dependencies for global tables.
 pub struct Region {
     pub(crate) catalog: Catalog,
     pub(crate) calls: Arc<PartitionCalls>,

@@ -1,4 +1,4 @@
-//! What a leader does for those who tap its changes, and for those who fill a new table.
+//! A leader's handlers for change capture (streams and backups) and for bulk loads.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,7 +58,7 @@ impl Replica {
         }
     }
 
-    /// Has the partition take the taps, and brings its clock to this moment, or to `clock_ms` if that is later.
+    /// Applies the taps to the partition, and advances its clock to now, or to `clock_ms` if that is later.
     pub(super) async fn set_taps(&self, taps: Taps, clock_ms: u64) -> Result<(), Refusal> {
         let clock_ms = clock_ms.max(UnixMillis::now().0);
         self.carry_out(&Effect::SetTaps { taps, clock_ms }).await
@@ -88,7 +88,8 @@ impl Replica {
     }
 }
 
-/// What brings a partition's changes in line with its table: other taps, or the removal of what is too old. None when they are.
+/// The next effect that reconciles a partition's change log with its table: new taps, or trimming of old changes. None if nothing
+/// is due.
 pub(super) fn upkeep(
     partition: &Partition,
     table: &TableTaps,

@@ -1,5 +1,5 @@
-//! What the leader of a partition does by itself: report that it serves, feed indexes, split, end what transactions left
-//! behind, remove what has expired.
+//! A partition leader's background tasks: report that it serves, feed GSIs, split, resolve abandoned transactions, and delete
+//! items by TTL.
 //!
 //! Each duty is one step that can be repeated, and at most one task a partition does them: a leader that was replaced in
 //! the middle finds its commands refused, and the next one begins again from the partition's state.
@@ -33,18 +33,18 @@ use crate::model::{
 };
 use crate::routing::{PartitionCalls, RouteError};
 
-/// Pause between two looks for expired items of one partition.
+/// The interval between TTL sweeps of one partition.
 const EXPIRY_EVERY: Duration = Duration::from_secs(5);
 /// Expired items removed before other duties have their turn.
 const EXPIRED_MAX: usize = 500;
-/// For so long a comparison of indexes holds that was made before all earlier commands were surely applied.
+/// How long an index comparison stays valid if earlier commands may not all have been applied.
 const DESCRIBED_FOR: Duration = Duration::from_secs(2);
 /// Items put into the outbox by one command of a backfill.
 const BACKFILL_ITEMS: u32 = 200;
 /// Entries of the outbox above which a backfill waits.
 const BACKFILL_OUTBOX_MAX: u64 = 2_000;
 
-/// Why a duty was not done. It is tried again at the next look.
+/// Why a background task failed. It is retried at the next poll.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DutyError {
     /// Another replica leads, or the partition has no quorum.
@@ -67,7 +67,7 @@ impl From<Refusal> for DutyError {
     }
 }
 
-/// What duties reach beyond the partition that they are done for.
+/// The dependencies of a leader's background tasks, beyond its own partition.
 #[derive(Clone)]
 pub(crate) struct Reach {
     /// This node.
@@ -75,11 +75,11 @@ pub(crate) struct Reach {
     pub(crate) catalog: Catalog,
     /// Other partitions, wherever they are.
     pub(crate) calls: Arc<PartitionCalls>,
-    /// Those of other regions.
+    /// The client for other regions' partitions.
     pub(crate) region: Arc<Region>,
-    /// Those of this node.
+    /// The replicas on this node.
     pub(crate) replicas: Arc<Replicas>,
-    /// How long global indexes are kept behind.
+    /// The artificial lag of GSIs.
     pub(crate) eventual_delay: Duration,
     /// How long streams keep their records.
     pub(crate) stream_retention: Duration,
@@ -89,12 +89,12 @@ pub(crate) struct Reach {
 /// The duties of a node's replicas.
 pub(crate) struct Duties {
     reach: Reach,
-    /// Rung once a duty is done, for the next look.
+    /// Notified when a task finishes, to trigger the next poll.
     bell: Arc<Notify>,
-    /// From where on a partition is split.
+    /// The size at which a partition is split.
     split_bytes: u64,
     split_heat: HeatLimits,
-    /// When each partition was last looked through for expired items.
+    /// The time of each partition's last TTL sweep.
     expiry: HashMap<PartitionNumber, Instant>,
 }
 
@@ -243,8 +243,8 @@ impl Duties {
     }
 }
 
-/// Whether the partition's indexes or expiry are not as the table has them. Compared once for each revision of the table
-/// and each term: another leader may have gone by an older record.
+/// Whether the partition's indexes or TTL setting differ from the table's. Compared once for each revision of the table and each
+/// term: another leader may have gone by an older record.
 fn describes(
     replica: &Replica,
     term: u64,
@@ -271,7 +271,7 @@ fn describes(
     let differs = !is_behind
         && (spec.global_indexes != fed_indexes(&table.record)
             || spec.ttl_attribute != ttl_attribute(&table.record));
-    // A leader may not have applied all that earlier ones did: what it sees then is looked at again.
+    // A new leader may not have applied all earlier commands, so its comparison is repeated later.
     let until = (!replica.is_ready(term)).then(|| (Instant::now() + DESCRIBED_FOR).into());
     *described = (!differs).then_some(Described {
         term,
@@ -281,7 +281,7 @@ fn describes(
     differs
 }
 
-/// What is to be done for one partition.
+/// The background work that is due for one partition.
 struct Work {
     record: PartitionRecord,
     table: TableRecord,
@@ -295,7 +295,7 @@ struct Work {
 }
 
 impl Work {
-    /// What is due; none when nothing is.
+    /// The work that is due, if any.
     fn due(
         replica: &Replica,
         record: &PartitionRecord,
@@ -319,7 +319,7 @@ impl Work {
         let feeds = feed::is_due(replica, table);
         let locked = stats.locks > 0;
         let splits = if matches!(record.state, PartitionState::Splitting { .. }) {
-            // Why it was begun does not matter to its end.
+            // A split in progress is finished the same way, whatever its reason was.
             Some(Reason::Size)
         } else if table.unlogged_indexes().any(lacks) {
             // A split moves its half of the outbox in one batch, and this one may be long.
@@ -328,7 +328,7 @@ impl Work {
             splits::reason(record, replica, &stats, split_bytes)
         };
         let any = [reports, describes, feeds, expires, locked, splits.is_some()].contains(&true);
-        // Most looks find nothing: records are cloned for the others only.
+        // Most polls find nothing: records are cloned for the others only.
         (any || !backfills.is_empty()).then(|| Work {
             reports,
             describes,

@@ -54,8 +54,8 @@ pub(crate) fn is_due(replica: &Replica, table: &TableRecord) -> bool {
             || Ahead::of(replica, table).upto < replica.partition.outbox_last())
 }
 
-/// Sends what is in the outbox, and what follows until it is empty or its turn is over. What comes while the log agrees that
-/// earlier entries are gone is not kept waiting for that. False if entries stay, because an index awaits its seeds.
+/// Sends the outbox until it is empty or the time slice is over. New entries do not wait for the trim of earlier ones to commit.
+/// False if entries remain, because an index awaits its seeds.
 pub(crate) async fn drain(reach: &Reach, replica: &Arc<Replica>) -> Result<bool, DutyError> {
     replica.lead().await?;
     let began = Instant::now();

@@ -1,4 +1,4 @@
-//! How much a replica is asked for, and for which positions.
+//! Tracks a replica's request load, and its distribution over hash positions.
 //!
 //! Owns the counts, their decay, and where a partition would be cut so that each side has half of its load. A request costs
 //! two additions; one in a few leaves its position in a ring of fixed size. Strong reads and writes count where the partition
@@ -16,13 +16,13 @@ use crate::model::HashRange;
 const WINDOW: Duration = Duration::from_secs(1);
 /// Windows in a row after which a load counts as lasting.
 const LASTING_WINDOWS: u32 = 4;
-/// Positions that are remembered.
+/// The number of sampled hash positions.
 const SAMPLES: usize = 512;
-/// Half units from one remembered position to the next.
+/// The sampling interval, in half capacity units.
 const SAMPLE_EVERY: u64 = 8;
-/// Positions without which nothing is decided.
+/// The fewest samples needed to choose a split point.
 const SAMPLES_MIN: usize = 48;
-/// The least that the cooler side of a cut must have, in parts of a hundred: less relieves the other side of nothing.
+/// The least percentage of the load on the cooler side of a split. Less would not relieve the other side.
 const SIDE_PERCENT_MIN: usize = 25;
 
 /// Loads from which a partition is split.
@@ -35,7 +35,7 @@ pub struct HeatLimits {
 }
 
 impl HeatLimits {
-    /// Whether a partition is asked for more than one should serve: shares of both limits add up, as in AWS.
+    /// Whether a partition is overloaded: shares of both limits add up, as in AWS.
     fn are_passed(self, reads: u64, writes: u64) -> bool {
         let reads = u128::from(reads);
         let writes = u128::from(writes);
@@ -59,14 +59,14 @@ pub(crate) struct Heat {
     /// Half units: an eventual read of up to 4 KB is one.
     half_reads: AtomicU64,
     writes: AtomicU64,
-    /// Half units of both, which say when a position is remembered.
+    /// Half units of reads and writes together, which drive the sampling.
     weight: AtomicU64,
     samples: Box<[AtomicU64; SAMPLES]>,
     sampled: AtomicU64,
     windows: Mutex<Windows>,
 }
 
-/// What came of the windows up to here.
+/// The load statistics of the past windows.
 struct Windows {
     began: Instant,
     half_reads: u64,
@@ -145,7 +145,7 @@ impl Heat {
         } else {
             0
         };
-        // What was before counts half: a load that ends is forgotten in a few seconds.
+        // Exponential decay: the previous rate counts half, so a load that ends is forgotten in a few seconds.
         windows.rates = Rates {
             reads: (windows.rates.reads + reads_now) / 2,
             writes: (windows.rates.writes + writes_now) / 2,
@@ -170,7 +170,7 @@ impl Heat {
         self.sampled.store(0, Ordering::Relaxed);
     }
 
-    /// The positions that were asked for last.
+    /// The sampled hash positions of recent requests.
     pub(crate) fn positions(&self) -> Vec<u64> {
         let known = usize::try_from(self.sampled.load(Ordering::Relaxed)).unwrap_or(SAMPLES);
         let slots = self.samples.iter().take(known.min(SAMPLES));
@@ -178,12 +178,12 @@ impl Heat {
     }
 }
 
-/// What the positions that were asked for say about a cut.
+/// The split point that the sampled positions suggest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cut {
     /// Too little is known.
     Unknown,
-    /// Nearly all is asked of one position, and an item collection cannot be split.
+    /// Nearly all requests go to one position, and an item collection cannot be split.
     Useless,
     /// From this position on, the right half has about half of the load.
     At(u64),

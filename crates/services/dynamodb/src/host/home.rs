@@ -1,4 +1,4 @@
-//! The folder that a node's replicas are in, and its name for itself.
+//! The data folder of a node's replicas, and its unique id.
 //!
 //! ```text
 //! home     the name: sixteen hexadecimal digits
@@ -6,8 +6,7 @@
 //! log/     the groups' log
 //! ```
 //!
-//! Invariant: a name stands for items and log together. When one of the two is lost the other is worth nothing: replicas
-//! are made anew, under another name.
+//! Invariant: an id covers items and log together. If one is lost, the other is useless: replicas are recreated under a new id.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -18,12 +17,12 @@ use quorate_consensus::{GroupError, Voter};
 
 use crate::model::HomeId;
 
-/// What is done about a folder when it is opened.
+/// The action to take when a data folder is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Opening {
     /// It is as it was left.
     Keep,
-    /// All is there but the name, as from a version that gave none.
+    /// Only the id is missing, as in a folder from an older version.
     Name,
     /// Items or log are missing.
     Renew,
@@ -61,7 +60,7 @@ pub fn leave_alone(folder: &Path, cipher: &Cipher, own: &Voter) -> Result<(), Gr
     quorate_consensus::leave_alone(&log_folder(folder), cipher, own)
 }
 
-/// Opens the folder; its name is another one when something of it was lost. Blocks.
+/// Opens the folder; it gets a new id if part of it was lost. Blocks.
 ///
 /// # Errors
 /// When it cannot be read or written.
@@ -80,7 +79,7 @@ pub(crate) fn open(folder: &Path) -> io::Result<HomeId> {
     }
     if opening == Opening::Renew {
         tracing::info!(folder = %folder.display(), "the replicas of this node begin with nothing");
-        // The name first: what is half removed must not look whole.
+        // Remove the id first, so that a half-removed folder never appears intact.
         remove(|| std::fs::remove_file(&name))?;
         sync(folder)?;
         for part in [&items, &log] {

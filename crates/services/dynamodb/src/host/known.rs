@@ -1,4 +1,4 @@
-//! What a node has taken over from the catalog.
+//! A node's cache of the catalog's records.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::model::{NodeHome, PartitionNumber, PartitionRecord, TableRecord};
 /// The newest format of items that this version reads.
 pub(crate) const ITEMS_FORMAT: u32 = 4;
 
-/// The partitions that a look covers.
+/// The partitions that a reconcile pass covers.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Scope {
     All,
@@ -26,15 +26,15 @@ pub(crate) struct Known {
     pub(crate) partitions: Mirror<PartitionRecord>,
     nodes: Mirror<NodeRecord>,
     homes: Mirror<NodeHome>,
-    /// Whether something could not be done at the last look.
+    /// Whether the last reconcile pass left work undone.
     pub(crate) incomplete: bool,
-    /// Whether records have changed since the last look at all partitions.
+    /// Whether records have changed since the last pass over all partitions.
     has_changed: bool,
 }
 
 impl Known {
-    /// Takes over what the view holds, and says where there is something to do. A change concerns only its table at first. The next
-    /// routine look covers all partitions once.
+    /// Refreshes from the view, and returns the scope to reconcile. A change concerns only its table at first. The next routine
+    /// pass covers all partitions once.
     pub(crate) fn refresh(
         &mut self,
         catalog: &Catalog,
@@ -85,7 +85,7 @@ impl Known {
         self.stored_table_of(record).map(|stored| &stored.record)
     }
 
-    /// The same, with its revision.
+    /// The record of a partition's table, with its revision.
     pub(crate) fn stored_table_of(&self, record: &PartitionRecord) -> Option<&Stored<TableRecord>> {
         let stored = self.tables.get(&record.table_name)?;
         (stored.record.number == record.table).then_some(stored)

@@ -17,10 +17,10 @@ const APPLIED: u8 = 1;
 const OTHER_TERM: u8 = 0;
 const TERM_BYTES: usize = 8;
 
-/// What became of a command that is in the log.
+/// The outcome of a committed command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Fate {
-    /// The partition took it; what it came to. None for an empty effect.
+    /// The partition applied the command, with this outcome. None for an empty effect.
     Applied(Option<Outcome>),
     /// Not applied: it was appended in another term than it was evaluated in.
     OtherTerm,
@@ -50,20 +50,20 @@ pub(crate) fn fate(reply: &[u8]) -> io::Result<Fate> {
 /// A split that was applied here: the right half has its state and wants its group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SplitDone {
-    /// The half that was there.
+    /// The original partition.
     pub left: PartitionNumber,
-    /// The one that came to be.
+    /// The new partition.
     pub right: PartitionNumber,
     /// The voters of the left half when its log came to the split: the right half begins with them on each of them.
     pub voters: Vec<Voter>,
 }
 
-/// Whom a machine tells what it came upon.
+/// Listeners for the state machine's events.
 #[derive(Clone)]
 pub(crate) struct Bells {
     /// Splits that were applied.
     pub(crate) splits: mpsc::UnboundedSender<SplitDone>,
-    /// Rung when an outbox has entries.
+    /// Notified when an outbox has entries.
     pub(crate) work: Arc<Notify>,
 }
 

@@ -1,12 +1,12 @@
 //! The node's side: the replicas that are placed here, what they answer, what their leaders do by themselves.
 //!
-//! Owns the way from a question to a partition's state, and from a write to a command in the partition's log. Must not
-//! know what a request looked like.
+//! Owns the path from an RPC to a partition's state, and from a write to a command in the partition's log. Must not know what a
+//! request looked like.
 //!
 //! Invariants
 //! - An effect is applied only in the term of the leader that evaluated it: the command names the term.
-//! - A write is evaluated on what all writes before it make of its item: on the applied state, or on the expected image
-//!   of one that is before it in the log of the same term, in which none is lost alone.
+//! - A write is evaluated on the result of all earlier writes to its item: the applied state, or the expected image of an earlier
+//!   log entry of the same term. That entry cannot be lost without the later one.
 //! - A leader evaluates nothing before it has applied all that earlier leaders had committed.
 
 mod changes;

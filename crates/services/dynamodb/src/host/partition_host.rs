@@ -34,17 +34,17 @@ use crate::messages::{
 use crate::model::{HomeId, NodeHome, PartitionNumber, PartitionRecord, ReplicaRole, TableRecord};
 use crate::routing::{PartitionCalls, Routes};
 
-/// Longest time between two looks at the catalog and at the partitions that are led here.
+/// The longest interval between polls of the catalog and of the partitions led here.
 const POLL_EVERY: Duration = Duration::from_millis(500);
-/// With more than these, looks are rarer. Writes and changes of the catalog still cause one at once.
+/// With more partitions than this, polls are rarer. Writes and changes of the catalog still cause one at once.
 const MANY_PARTITIONS: usize = 200;
-/// Pause before the catalog is told again where the replicas of this node are.
+/// The retry delay for registering this node's data folder in the catalog.
 const TELL_AGAIN: Duration = Duration::from_millis(200);
 
-/// What a node's DynamoDB goes by.
+/// A node's DynamoDB configuration.
 #[derive(Clone)]
 pub struct HostConfig {
-    /// Seals items and logs.
+    /// Encrypts items and logs.
     pub cipher: Cipher,
     /// The node, and where it is called.
     pub own: Voter,
@@ -54,7 +54,7 @@ pub struct HostConfig {
     pub split_bytes: u64,
     /// Load from which a partition is split.
     pub split_heat: HeatLimits,
-    /// How long replicas that do not lead, and global indexes, are kept behind: for those who want to see it.
+    /// An artificial lag for followers and GSIs, which makes eventual consistency visible.
     pub eventual_delay: Duration,
     /// How long streams keep their records.
     pub stream_retention: Duration,
@@ -89,7 +89,7 @@ pub struct PartitionHost {
     fills: watch::Sender<Vec<String>>,
     calls: Arc<PartitionCalls>,
     region: Arc<Region>,
-    /// What the replicas here are made in.
+    /// The id of the data folder that holds this node's replicas.
     pub(super) home: HomeId,
     pub(super) replicas: Arc<Replicas>,
     pub(super) bells: Bells,
@@ -153,7 +153,7 @@ impl PartitionHost {
         })
     }
 
-    /// Answers the calls of other processes.
+    /// Registers the RPC handlers.
     pub fn route(self: &Arc<Self>, router: &mut Router) {
         self.groups.route(router);
         self.region.route(router);
@@ -204,7 +204,8 @@ impl PartitionHost {
         replica.answer(question.op).await
     }
 
-    /// By the catalog's newest word: a job that slept while another one finished must not overwrite what clients have written since.
+    /// Whether the partition's table is still being filled, by a quorum read. A job that stalled while another one finished must
+    /// not overwrite what clients have written since.
     async fn is_being_filled(&self, partition: PartitionNumber) -> Result<bool, CatalogError> {
         let Some(partition) = self
             .catalog
@@ -242,13 +243,13 @@ impl PartitionHost {
         self.region.clone()
     }
 
-    /// What all replicas here are like.
+    /// The status of every replica on this node.
     fn census(&self) -> Vec<Counted> {
         let replicas = self.replicas.all();
         replicas.iter().map(|replica| replica.count()).collect()
     }
 
-    /// What is told of a node whose process has ended: partitions that it led need other leaders.
+    /// The callback for a node's exit: the partitions that it led need new leaders.
     #[must_use]
     pub fn on_end(host: &Arc<PartitionHost>) -> OnEnd {
         let groups = host.groups.clone();
@@ -260,7 +261,7 @@ impl PartitionHost {
         self.groups.stopped().await
     }
 
-    /// Keeps the replicas as the catalog says, and does what leaders do by themselves; until `stop`.
+    /// Reconciles the replicas with the catalog, and runs the leaders' background tasks, until `stop`.
     pub fn run(self: Arc<Self>, stop: CancellationToken) -> Boxed<'static, ()> {
         Box::pin(async move {
             let mut split_done = self
@@ -315,7 +316,7 @@ impl PartitionHost {
         })
     }
 
-    /// Tells the catalog what the replicas here are made in; until it is told.
+    /// Registers this node's data folder id in the catalog, retrying until it succeeds.
     async fn tell_home(self: Arc<Self>) {
         let node = self.config.own.node.as_str();
         let record = NodeHome {
@@ -340,7 +341,7 @@ impl PartitionHost {
         }
     }
 
-    /// Brings up what is placed here and takes down what no record names any more.
+    /// Starts the replicas that are placed here, and removes those that no record names.
     async fn poll(&self, known: &mut Known, is_routine: bool) -> Result<Scope, PollError> {
         let scope = known.refresh(&self.catalog, is_routine)?;
         if matches!(&scope, Scope::Tables(names) if names.is_empty()) {
@@ -373,14 +374,14 @@ impl PartitionHost {
         }
         let unplaced = self.unplaced(known);
         if !unplaced.is_empty() {
-            // Whatever cannot be removed is tried again at the next look.
+            // A failed removal is retried at the next poll.
             known.incomplete = true;
             removal::remove_abandoned(self, &unplaced).await?;
         }
         Ok(scope)
     }
 
-    /// What is here, running or left over from before a start, and is not placed here as far as this node knows.
+    /// The local replicas, running or only on disk, that this node's view does not place here.
     fn unplaced(&self, known: &Known) -> Vec<PartitionNumber> {
         let running = self
             .replicas
@@ -405,7 +406,7 @@ impl PartitionHost {
         tracing::info!(partition = %number, "a replica is removed");
         self.replicas.forget(number);
         self.groups.remove_group(GroupId(number.0)).await?;
-        // It takes many seconds for a large partition, and the node's threads have leases to keep.
+        // It takes many seconds for a large partition, and the node's threads must stay free to renew leases.
         let store = self.store.clone();
         tokio::task::spawn_blocking(move || store.remove(PartitionId(number.0))).await??;
         let mut leftovers = self.leftovers.lock().expect("no holder panics");

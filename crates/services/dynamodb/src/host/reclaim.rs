@@ -10,7 +10,7 @@ use quorate_dynamo_store::Store;
 const POLL_EVERY: Duration = Duration::from_secs(5);
 /// A rewrite is followed by a rest so many times as long, which bounds its share of the disk and the processor.
 const REST_FACTOR: u32 = 10;
-/// The rest after a rewrite that failed or had no room.
+/// The backoff after a rewrite that failed or lacked disk space.
 const RETRY: Duration = Duration::from_secs(300);
 
 /// Rewrites the store's files whenever they hold much waste, until the future is dropped.

@@ -13,7 +13,7 @@ use quorate_control::Stored;
 use crate::host::partition_host::{PartitionHost, PollError};
 use crate::model::{PartitionNumber, PartitionRecord};
 
-/// Longest wait for the catalog's word.
+/// The timeout for the catalog's quorum read.
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Removes those of the candidates that the catalog's newest state does not place here.

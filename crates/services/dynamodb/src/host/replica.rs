@@ -22,13 +22,13 @@ use crate::messages::{Answer, Counted, Freshness, Measured, Op, Refusal};
 use crate::model::{IndexNumber, PartitionNumber};
 use crate::throttle::{Buckets, Draw, Side};
 
-/// Reads of one question: each one after the first was made under a lease that ran out before it was done.
+/// The most attempts at one read. A read is retried if the leader's lease expired before it finished.
 pub(super) const READS_MAX: usize = 3;
 /// Longest wait of a strong read for a transaction that has the item locked.
 const LOCK_WAIT: Duration = Duration::from_secs(5);
 /// Longest wait for global indexes to follow.
 const FEED_WAIT: Duration = Duration::from_millis(50);
-/// Pause between two looks at something that another one is about to end.
+/// The polling interval while waiting for another task to finish.
 pub(super) const POLL_PAUSE: Duration = Duration::from_millis(5);
 
 /// A replica that runs.
@@ -36,7 +36,7 @@ pub(crate) struct Replica {
     pub(crate) number: PartitionNumber,
     pub(crate) partition: Partition,
     pub(crate) group: HostedGroup,
-    /// Whether it came after the others: it has nothing until it is sent their state, and must not answer with that.
+    /// Whether the replica joined an existing group. It is empty until it receives the state, and must not serve reads before.
     joined: bool,
     /// Whether a task does this replica's duties.
     pub(crate) busy: AtomicBool,
@@ -49,7 +49,7 @@ pub(crate) struct Replica {
     pub(crate) indivisible: Mutex<Option<Instant>>,
     /// When it was last found to be hot at one position.
     pub(crate) indivisible_heat: Mutex<Option<Instant>>,
-    /// How much it is asked for.
+    /// The replica's request load.
     pub(crate) heat: Heat,
     /// The last comparison of indexes with the table's.
     pub(crate) described: Mutex<Option<Described>>,
@@ -66,7 +66,7 @@ pub(crate) struct Replica {
     fenced: Mutex<HashSet<(PartitionNumber, u32)>>,
 }
 
-/// That a leader found its indexes as the table has them.
+/// A cached check that a leader's index definitions match the table's.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Described {
     /// The leader's term.
@@ -106,7 +106,7 @@ impl Replica {
         }
     }
 
-    /// Answers a question.
+    /// Handles a request.
     pub(crate) async fn answer(self: &Arc<Self>, op: Op) -> Result<Answer, Refusal> {
         match op {
             Op::Get {
@@ -129,7 +129,7 @@ impl Replica {
                 // A scan asks for all positions alike.
                 let strong = freshness == Freshness::Strong;
                 self.heat.note_read(page.bytes, strong, || None);
-                // A range only shrinks: what has it all after the read had it all during the read.
+                // A range only shrinks: if it covers the scan after the read, it did so during the read.
                 let own = self.partition.spec().range;
                 if own.contains(plan.range.first) && own.contains(plan.range.last) {
                     Ok(Answer::Page(page))
@@ -184,7 +184,7 @@ impl Replica {
             self.heat.note_write(bytes, || Some(entry.position()));
         }
         for source in fences {
-            // What is not fenced could still be overtaken by what the source sent before.
+            // Without the fence, a delayed earlier batch from the source could overwrite these entries.
             if self.command(&Effect::Fence { source }).await? != Settled::Done {
                 return Err(Refusal::Elsewhere);
             }
@@ -198,20 +198,20 @@ impl Replica {
         }
     }
 
-    /// Waits until the global indexes have what is in the outbox at this moment, but not for long: they are eventual.
+    /// Waits, with a timeout, until the GSIs have the outbox's current entries. They are only eventually consistent.
     async fn wait_for_feed(&self, within: Duration) -> Answer {
         let last = self.partition.outbox_last();
         if self.partition.outbox_len() > 0 && self.group.leadership().own {
             let mut fed = self.fed.subscribe();
             let has_all = fed.wait_for(|fed| *fed >= last);
-            // Whether they have it or not, who asked reads them now.
+            // The caller reads the indexes now, whether or not they have caught up.
             let _ = tokio::time::timeout(within, has_all).await;
         }
         Answer::Done
     }
 
-    /// Gives units of throughput out. A replica that begins to lead begins with full buckets: what was used before is
-    /// not known here, and limits are worth no command in the log.
+    /// Grants capacity units from the token buckets. A replica that begins to lead begins with full buckets: what was used before
+    /// is not known here, and limits are worth no command in the log.
     fn draw(&self, index: IndexNumber, side: Side, draw: Draw) -> Result<Answer, Refusal> {
         let leadership = self.group.leadership();
         if !leadership.own {
@@ -222,7 +222,7 @@ impl Replica {
         Ok(Answer::Drawn(buckets.draw(index, side, draw, now_ms)))
     }
 
-    /// How far it is, and on the leader how far the others are.
+    /// This replica's progress and, on the leader, that of its followers.
     pub(crate) fn count(&self) -> Counted {
         let progress = self.group.progress();
         let node = |id: VoterId| self.node_of(Some(id));
@@ -284,7 +284,7 @@ impl Replica {
         Some(self.group.member(voter?)?.node)
     }
 
-    /// Reads the state, as fresh as it is asked for.
+    /// Reads the state at the requested consistency level.
     pub(super) async fn read<T>(
         &self,
         freshness: Freshness,
@@ -321,7 +321,7 @@ impl Replica {
         let deadline = Instant::now() + LOCK_WAIT;
         loop {
             let found: ReadItem = self.read(freshness, |p| p.read(key)).await?;
-            // What the transaction comes to is not known here yet: the read comes after it.
+            // The locking transaction's outcome is not known here yet, so the read waits for it.
             if freshness == Freshness::Strong && found.locked.is_some() {
                 if Instant::now() >= deadline {
                     let why = "the item is locked by a transaction";
@@ -351,7 +351,7 @@ impl Replica {
         fenced.contains(&(index, generation))
     }
 
-    /// Notes that it has.
+    /// Records that an index partition has fenced batches from before this generation.
     pub(crate) fn note_fenced(&self, index: PartitionNumber, generation: u32) {
         let mut fenced = self.fenced.lock().expect("no holder panics");
         fenced.insert((index, generation));

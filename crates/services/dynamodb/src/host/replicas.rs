@@ -12,7 +12,7 @@ use crate::model::PartitionNumber;
 #[derive(Default)]
 pub(crate) struct Replicas {
     running: RwLock<HashMap<PartitionNumber, Arc<Replica>>>,
-    /// Who is to lead the right half of a split that is under way, where this node leads the left one.
+    /// The intended leader of the right half of each split in progress whose left half this node leads.
     heirs: Mutex<HashMap<PartitionNumber, VoterId>>,
 }
 
@@ -47,7 +47,7 @@ impl Replicas {
         };
     }
 
-    /// Who was noted, once the right half is there.
+    /// Takes the intended leader of a split's right half, once that half exists.
     pub(crate) fn take_heir(&self, right: PartitionNumber) -> Option<VoterId> {
         self.heirs.lock().expect("no holder panics").remove(&right)
     }

@@ -22,7 +22,7 @@ use crate::host::writes::wrote;
 use crate::messages::{Answer, Freshness, NotWritten, Op, Refusal};
 use crate::model::{PartitionRecord, TableRecord, TableStatus};
 
-/// What a replica keeps in memory of its global table.
+/// A replica's in-memory state for its global table.
 #[derive(Default)]
 pub(crate) struct SeatState {
     /// Its table's name.
@@ -40,7 +40,7 @@ pub(super) struct Seat {
 }
 
 impl Replica {
-    /// Whether a question is one for `Seat::answer`.
+    /// Whether `Seat::answer` must handle a request.
     pub(super) async fn needs_seat(&self, op: &Op) -> Result<bool, Refusal> {
         match op {
             Op::Peer(..) | Op::Standing(..) => Ok(true),
@@ -60,7 +60,7 @@ impl Replica {
 }
 
 impl Seat {
-    /// Answers a question that concerns other regions.
+    /// Handles a request that concerns other regions.
     pub(super) async fn answer(self, op: Op) -> Result<Answer, Refusal> {
         self.replica.lead().await?;
         let read = match op {

@@ -1,4 +1,4 @@
-//! What becomes of an effect that was proposed.
+//! Tracks the outcome of a proposed effect.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::messages::Refusal;
 /// Longest wait for a quorum.
 pub(crate) const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What a proposed effect came to.
+/// The outcome of a proposed effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Settled {
     /// It was carried out, or there was nothing to do.
@@ -23,14 +23,14 @@ pub(crate) enum Settled {
     Refused,
 }
 
-/// An effect on its way, and what is to be answered once it is carried out.
+/// An effect in flight, and the reply to send once it is applied.
 pub(crate) struct Settling<A> {
     pub(crate) told: oneshot::Receiver<Result<Settled, Refusal>>,
     pub(crate) answer: A,
 }
 
 impl Settling<()> {
-    /// The same, with an answer.
+    /// Attaches the reply to send once the effect is applied.
     pub(crate) fn with<A>(self, answer: A) -> Settling<A> {
         let told = self.told;
         Settling { told, answer }
@@ -54,7 +54,7 @@ pub(crate) fn settled(reply: &[u8]) -> Result<Settled, Refusal> {
     settled_as(fate(reply).map_err(|e| Refusal::Unknown(e.to_string()))?)
 }
 
-/// What the fate of an effect means for who proposed it.
+/// Maps a command's outcome to the result for its proposer.
 pub(crate) fn settled_as(fate: Fate) -> Result<Settled, Refusal> {
     match fate {
         Fate::Applied(None | Some(Outcome::Applied | Outcome::Ignored | Outcome::Next(_))) => {

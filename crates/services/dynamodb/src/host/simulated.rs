@@ -1,5 +1,5 @@
-//! A replica without a node and a catalog around it, for simulations: the same machine, the same way from a question to
-//! a command, and whoever simulates says what is placed where.
+//! A replica without a node and a catalog around it, for simulations: the same machine, the same path from a request to a
+//! command, and whoever simulates says what is placed where.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::host::replica::Replica;
 use crate::messages::{Answer, Freshness, NotWritten, Op, Refusal};
 use crate::model::PartitionNumber;
 
-/// The machine of a partition. Splits that it applies are told.
+/// A partition's state machine, which reports the splits that it applies.
 #[must_use]
 pub fn machine(
     partition: Partition,
@@ -35,7 +35,7 @@ pub enum Refused {
     Elsewhere,
     /// Not done.
     Unavailable(String),
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown(String),
 }
 
@@ -50,7 +50,7 @@ impl From<Refusal> for Refused {
     }
 }
 
-/// What became of a write.
+/// The outcome of a write.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Written {
     /// It is done.
@@ -69,7 +69,7 @@ impl SoleReplica {
     /// A replica whose group has been started with its machine.
     #[must_use]
     pub fn new(number: PartitionNumber, partition: Partition, group: HostedGroup) -> SoleReplica {
-        // Who joined late differs in eventual reads alone, which are not simulated.
+        // A replica that joined late differs only in eventual reads, which are not simulated.
         let replica = Arc::new(Replica::new(number, partition, group, false));
         SoleReplica { replica }
     }

@@ -5,8 +5,8 @@
 //!   --one transaction--> left record with the smaller range, right record; both Serving
 //! ```
 //!
-//! Each arrow can be repeated. Between the second and the third the right half answers under its number, and nobody is
-//! told of it: who asks for it is sent away and asks again.
+//! Each step is idempotent. Between the second and the third, the right half serves under its number but is not published.
+//! Requests for its keys are refused and retried.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -36,7 +36,7 @@ const INDIVISIBLE_FOR: Duration = Duration::from_secs(300);
 pub(crate) enum Reason {
     /// It holds too much.
     Size,
-    /// It is asked for too much.
+    /// Its request load is too high.
     Heat,
 }
 
@@ -65,8 +65,7 @@ pub(crate) fn reason(
     moves::is_settled(record, replica).then_some(reason)
 }
 
-/// Whether the partition was lately found to have all its items, or its load, at one position: looking again would find
-/// the same.
+/// Whether the partition was lately found to have all its items, or its load, at one position: another check would find the same.
 fn is_hopeless(found: &Mutex<Option<Instant>>) -> bool {
     let found = *found.lock().expect("no holder panics");
     found.is_some_and(|at| at.elapsed() < INDIVISIBLE_FOR)

@@ -1,8 +1,8 @@
-//! Who leads the right half of a split: another node, where that spreads the load.
+//! Chooses the leader of a split's right half: another node, if that spreads the load.
 //!
-//! It is chosen before the split. Then the right half's replica here does not ask for votes, as it else would, but has the
-//! chosen one do so: a leader that was elected first could be replaced only after its followers' patience. The right half is
-//! published once it is led.
+//! The leader is chosen before the split. The right half's local replica then starts no election, and asks the chosen one to do
+//! so. A leader elected first could be replaced only after its followers' election timeout. The right half is published once it
+//! has a leader.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,12 +24,12 @@ const OWN_TIMEOUT: Duration = Duration::from_secs(2);
 const ASK_TIMEOUT: Duration = Duration::from_millis(200);
 /// Time for an election before it is asked for again.
 const ELECTION_TIME: Duration = Duration::from_millis(150);
-/// Pause between two looks.
+/// The polling interval.
 const POLL_PAUSE: Duration = Duration::from_millis(5);
 /// Entries that a replica may lack to be chosen.
 const BEHIND_MAX: u64 = 64;
 
-/// The node that is to lead: one that is to lead less than this one, which leads the left half as well.
+/// Chooses a node that leads fewer partitions than this one, which also leads the left half.
 fn decide_heir(own: &NodeId, able: &[NodeId], leads: &BTreeMap<NodeId, usize>) -> Option<NodeId> {
     let leads = |node: &NodeId| leads.get(node).copied().unwrap_or(0);
     let others = able.iter().filter(|node| *node != own);

@@ -146,7 +146,7 @@ fn create_founder(
     }
 }
 
-/// How the replicas of a partition came to be, which says what its log begins behind.
+/// How a partition's replicas were created, which determines where its log starts.
 enum Beginning {
     /// Empty, all at once.
     Empty(Origin),
@@ -161,7 +161,8 @@ impl Beginning {
     fn of(record: &PartitionRecord, partition: &Partition, origin: Origin) -> Beginning {
         match record.split_off {
             None => Beginning::Empty(origin),
-            // Every split counts one further; what is made here counts from 0, until a snapshot brings its own count.
+            // Each split increments the generation. A partition created here starts at 0, until a snapshot brings its own
+            // generation.
             Some(_) if partition.source().generation > 0 => Beginning::Split(origin),
             Some(_) => Beginning::Late,
         }

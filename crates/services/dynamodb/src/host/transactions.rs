@@ -17,7 +17,7 @@ use crate::ledger;
 use crate::messages::{Answer, Decision, NotWritten, Op, Refusal};
 use crate::routing::PartitionCalls;
 
-/// Age from which a lock's coordinator is taken for gone.
+/// The lock age after which its coordinator is presumed dead.
 const LOCK_OLD_MS: u64 = 2_000;
 
 /// Checks and locks the items of a transaction that are in this partition.
@@ -72,7 +72,7 @@ fn not_prepared(refused: Vec<Option<WriteError>>) -> Result<Answer, Refusal> {
     Ok(Answer::NotPrepared(reasons.collect()))
 }
 
-/// Carries out what was decided. Once is as good as twice.
+/// Applies a transaction's decision. Idempotent.
 pub(crate) async fn finish(
     replica: &Replica,
     txn: TxnId,
@@ -101,8 +101,8 @@ pub(crate) async fn finish_at(
         .ok_or(Refusal::Elsewhere)
 }
 
-/// Decides a transaction, unless it is decided; answers what it came to. A commit that is asked for too long after the
-/// transaction began is refused: an abort may have been decided and forgotten since.
+/// Decides a transaction, unless it is decided; returns the decision. A commit that is asked for too long after the transaction
+/// began is refused: an abort may have been decided and forgotten since.
 pub(crate) async fn decide(
     replica: &Arc<Replica>,
     txn: TxnId,

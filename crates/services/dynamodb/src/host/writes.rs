@@ -1,4 +1,4 @@
-//! How a replica that leads writes: it evaluates, puts the effect into the log, and waits for what became of it.
+//! The leader's write path: evaluate the write, append its effect to the log, and wait for the outcome.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,14 +18,14 @@ use crate::messages::{Answer, Refusal};
 /// Evaluations of one write: each one after the first was made in a term, or with index definitions, that were replaced
 /// before the command was applied.
 pub(crate) const EVALUATIONS_MAX: usize = 4;
-/// Pause between two looks at writes that are on their way.
+/// The polling interval while waiting for writes in flight.
 const DRAIN_PAUSE: Duration = Duration::from_millis(1);
 
 impl Replica {
     /// Makes one write.
     ///
-    /// The next write of the item is evaluated as soon as this one's command has its place behind all others: on what
-    /// this one makes of it, in the same term. So writes of one item share syncs as those of many do.
+    /// Writes of one item are pipelined. The next is evaluated on this one's expected image, in the same term, as soon as this
+    /// command is queued. So they share fsyncs, as writes of different items do.
     pub(crate) async fn write(
         self: &Arc<Self>,
         op: &WriteOp,
@@ -36,7 +36,7 @@ impl Replica {
             let key = self.key(op)?;
             let latch = self.latch(std::slice::from_ref(&key)).await?;
             let now = UnixMillis::now().0;
-            // Under the latch what is expected can only come to pass.
+            // While the latch is held, expected images can only be applied; no new ones appear.
             let on_expected = self.partition.expects(std::slice::from_ref(&key));
             let revision = self.partition.revision();
             let changes_nothing;
@@ -61,7 +61,7 @@ impl Replica {
                     self.drain(&[key]).await?;
                     continue;
                 }
-                // Refused for what is only expected: an empty command behind that makes it sure.
+                // The refusal rests on an uncommitted image, so confirm it by committing an empty command after it.
                 Err(e) if on_expected => {
                     changes_nothing = true;
                     let settling = self.submit(term, &[], ())?;
@@ -73,8 +73,8 @@ impl Replica {
             let (settled, answer) = settling.wait().await?;
             match settled {
                 Settled::Done if on_expected && changes_nothing => {
-                    // What it was evaluated on was not carried out if a split or a change of the indexes came before
-                    // that in the log. A command with an effect is refused for that itself; an empty one is not.
+                    // The expected image was not applied if a split or an index change preceded it in the log. A command with an
+                    // effect is then refused too, but an empty one is not.
                     if !self.partition.holds(&key) {
                         return Err(Refusal::Elsewhere);
                     }
@@ -91,7 +91,7 @@ impl Replica {
         )))
     }
 
-    /// Waits until no write of these keys is on its way. Under their latch none comes after.
+    /// Waits until no write of these keys is in flight. Their latch blocks new ones.
     pub(crate) async fn drain(&self, keys: &[ItemKey]) -> Result<(), Refusal> {
         let deadline = Instant::now() + QUORUM_TIMEOUT;
         while self.partition.expects(keys) {
@@ -104,8 +104,7 @@ impl Replica {
         Ok(())
     }
 
-    /// Looks once more at a write that was refused, as a strong read: a refusal says what the state is, so it must be
-    /// the newest.
+    /// Re-evaluates a refused write as a strong read: a refusal reveals the state, so it must not be stale.
     pub(crate) async fn confirmed<T>(&self, poll: impl Fn() -> T) -> Result<T, Refusal> {
         for _ in 0..READS_MAX {
             let permit = self.group.read_permit(QUORUM_TIMEOUT).await;
@@ -131,8 +130,8 @@ impl Replica {
         latch.map_err(|e| Refusal::Unavailable(e.to_string()))
     }
 
-    /// Puts an effect that was evaluated in `term` behind all others. What is `held` (a latch, an expected image) is let go
-    /// once it is known what became of the effect, whether or not anybody waits for it.
+    /// Queues an effect that was evaluated in `term`. `held` (a latch, an expected image) is released once the outcome is known,
+    /// even if no caller waits for it.
     pub(crate) fn submit<T: Send + 'static>(
         self: &Arc<Self>,
         term: u64,
@@ -149,7 +148,7 @@ impl Replica {
                 Err(GroupError::Unavailable(why)) => Err(Refusal::Unknown(why)),
             };
             let unknown = matches!(settled, Err(Refusal::Unknown(_)));
-            // Who asked may have gone away.
+            // The caller may have gone away.
             let _ = tell.send(settled);
             if unknown {
                 replica.wait_out(term).await;

@@ -14,21 +14,21 @@ pub(crate) const DAY_MS: u64 = 86_400_000;
 /// How far back a table can be restored at most, and how long the backup of a deleted one is kept.
 pub(crate) const DAYS_MAX: u64 = 35;
 
-/// What a backup is for.
+/// The kind of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BackupKind {
-    /// One moment, under the name that a user gave.
+    /// An on-demand backup, with the name that a user gave it.
     Asked(String),
-    /// Any moment of so many days.
+    /// A continuous backup for PITR, with its retention in days.
     Continuous(u64),
-    /// The last moment of a table that had continuous backups.
+    /// The final state of a deleted table that had PITR.
     OfDeleted,
 }
 
-/// How far a backup is.
+/// A backup's lifecycle state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BackupState {
-    /// It taps its table.
+    /// It captures its table's changes.
     Open,
     /// It no longer needs its table.
     Whole,
@@ -44,7 +44,7 @@ pub(crate) struct Base {
     pub(crate) files: u64,
     pub(crate) items: u64,
     pub(crate) bytes: u64,
-    /// It serves this moment and later ones: no earlier file of the log has a later stamp.
+    /// The earliest time that this base can restore: no earlier file of the log has a later stamp.
     pub(crate) from: UnixMillis,
     /// The files of the log that have what changed while it was made.
     pub(crate) log: Range<u64>,
@@ -59,7 +59,7 @@ pub(crate) struct LogEnd {
     pub(crate) settled_ms: u64,
 }
 
-/// What a backup has in the archive.
+/// A backup's bases and log in the archive.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Chain {
     /// How many bases were begun. Only the last one may still come to count.
@@ -72,17 +72,17 @@ pub(crate) struct Chain {
 }
 
 impl Chain {
-    /// Whether all that happened up to a moment is archived.
+    /// Whether all that happened up to a point in time is archived.
     pub(crate) fn reaches(&self, moment: UnixMillis) -> bool {
         self.end.settled_ms > moment.0
     }
 
-    /// The base that leaves the least log to read for a moment.
+    /// The base that leaves the least log to read for a point in time.
     pub(crate) fn base_for(&self, moment: UnixMillis) -> Option<&Base> {
         self.bases.iter().rfind(|base| base.from <= moment)
     }
 
-    /// Without the bases that no moment from `earliest` on needs.
+    /// The chain without the bases that no restore to `earliest` or later needs.
     pub(crate) fn since(&self, earliest: UnixMillis) -> Chain {
         let first = self.base_for(earliest).map_or(0, |base| base.attempt);
         let mut kept = self.clone();
@@ -99,11 +99,11 @@ pub struct Backup {
     /// That table as it was.
     pub(crate) table: TableRecord,
     pub(crate) tap: TapId,
-    /// What it is for.
+    /// The kind of backup.
     pub kind: BackupKind,
-    /// How far it is.
+    /// Its lifecycle state.
     pub state: BackupState,
-    /// Its moment; of a continuous one, the first. None until every partition has the tap.
+    /// Its point in time; for a continuous backup, the earliest. None until every partition has the tap.
     pub(crate) moment: Option<UnixMillis>,
     pub(crate) chain: Chain,
     /// Items and bytes of its table when that was deleted.
@@ -155,7 +155,7 @@ impl Backup {
         Some(UnixMillis(moment.0 + DAYS_MAX * DAY_MS))
     }
 
-    /// The first moment that can be restored, and the last one that is archived.
+    /// The earliest restorable time, and the latest archived one.
     #[must_use]
     pub fn window(&self, now: UnixMillis) -> (UnixMillis, UnixMillis) {
         let BackupKind::Continuous(days) = self.kind else {
@@ -181,7 +181,7 @@ impl Record for Backup {
     const VERSION: u32 = 1;
 }
 
-/// One moment of a backup.
+/// A point in time within a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupPoint {
     pub(crate) backup: String,
@@ -197,7 +197,7 @@ pub struct BackupPoint {
 pub enum Filling {
     /// From a backup.
     Restore {
-        /// Which, and of when.
+        /// The backup and the point in time.
         from: BackupPoint,
         /// Whether that is a continuous one.
         to_point_in_time: bool,

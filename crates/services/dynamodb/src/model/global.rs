@@ -1,4 +1,4 @@
-//! What a table's record says of its global table. Regions exchange it, and end with the same in any order. Pure.
+//! The global table state in a table's record. Regions exchange it, and converge in any order of delivery. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +27,7 @@ impl Edition {
     }
 }
 
-/// How a member was asked for.
+/// The settings with which a replica was requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Terms {
     /// The member that added it; none for the first.
@@ -142,7 +142,7 @@ impl Global {
         ))
     }
 
-    /// Takes over what another region knows.
+    /// Merges another region's state.
     pub(crate) fn merge(&mut self, told: &Global) {
         self.group.merge(&told.group.members);
         if told.edition > self.edition {

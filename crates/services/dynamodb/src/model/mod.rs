@@ -1,4 +1,4 @@
-//! What DynamoDB keeps in the catalog: tables and where their partitions are. Items are never there.
+//! DynamoDB's catalog records: tables and the placement of their partitions. Items are never there.
 
 mod backup;
 mod contributors;

@@ -13,8 +13,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::NodeId;
 use quorate_control::Record;
 
-/// Names what a node has on disk: drawn when its folder is made, so that a folder that was lost is not taken for the one
-/// that is there in its place.
+/// The random id of a node's data folder, chosen at its creation. It distinguishes a lost folder from its replacement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct HomeId(pub u64);
 
@@ -26,7 +25,7 @@ impl HomeId {
 /// The folder that a node has its replicas in. Id in the catalog: the node's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeHome {
-    /// The folder's name for itself.
+    /// The data folder's id.
     pub home: HomeId,
     /// Whether the node has an archive, without which nothing is backed up.
     #[serde(default)]
@@ -44,7 +43,7 @@ impl Record for NodeHome {
     const VERSION: u32 = 1;
 }
 
-/// How far a move is.
+/// The stage of a replica move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MoveStage {
     /// The group is to be without both replicas: the one that joins may have been a voter and has lost its log.
@@ -62,11 +61,11 @@ pub struct Move {
     pub joins: NodeId,
     /// The folder that the newcomer is made in.
     pub home: HomeId,
-    /// How far it is.
+    /// The move's stage.
     pub stage: MoveStage,
 }
 
-/// What a node is to do about a partition's replica.
+/// A node's role in a partition's Raft group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReplicaRole {
     /// It has none.

@@ -57,7 +57,7 @@ impl HashRange {
     }
 }
 
-/// How far a partition is.
+/// A partition's lifecycle state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PartitionState {
     /// Placed; its leader has not reported yet.
@@ -88,14 +88,14 @@ pub struct PartitionRecord {
     pub replicas: Vec<NodeId>,
     /// The replica that leads first.
     pub preferred: NodeId,
-    /// How far it is.
+    /// Its lifecycle state.
     pub state: PartitionState,
     /// The partition that this one was split off or has succeeded, whose nodes make it; none for one that began empty.
     pub split_off: Option<PartitionNumber>,
     /// The positions that it began with, when it has split since: a replica that applies the whole log begins with them.
     #[serde(default)]
     pub began_with: Option<HashRange>,
-    /// The global indexes that hold all items that were in this partition before them.
+    /// The GSIs whose backfill from this partition is complete.
     #[serde(default)]
     pub backfilled: BTreeSet<IndexNumber>,
     /// The folder of each replica's node that the replica was made in: in another one, it has to be made anew.
@@ -164,7 +164,7 @@ impl PartitionRecord {
         self.successors.iter().copied().chain(right)
     }
 
-    /// What the node is to do about a replica, when what it has on disk was begun as `home`.
+    /// The node's role for this partition, given that its data folder's id is `home`.
     #[must_use]
     pub fn role_of(&self, node: &NodeId, home: HomeId) -> ReplicaRole {
         if let Some(moving) = self.moving.as_ref().filter(|m| m.joins == *node) {

@@ -11,7 +11,7 @@ use crate::model::{
     TableClass, TableRecord, TableStatus, Throughput, TimeToLive, TtlStatus,
 };
 
-/// What is always the same.
+/// The settings that all regions share.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Settings {
     indexes: Vec<GlobalIndex>,
@@ -31,7 +31,7 @@ pub(crate) struct Reads {
     pub(crate) on_demand_max: Option<i64>,
 }
 
-/// What `ReplicaUpdates` has set for one replica.
+/// The per-replica overrides that `ReplicaUpdates` has set.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Overrides {
     pub(crate) class: Option<TableClass>,
@@ -147,7 +147,7 @@ impl Settings {
                 None => (index.status, index.backfilling) = (IndexStatus::Deleting, false),
             }
         }
-        // An index that goes may hold the name of one that comes, or another type of its key.
+        // An index that is being deleted may have the name of a new one, or another type for its key.
         if table
             .global_indexes
             .iter()
@@ -200,7 +200,7 @@ impl Reads {
 }
 
 impl Overrides {
-    /// These, and of the earlier ones what these do not name.
+    /// Merges these overrides over the earlier ones.
     pub(super) fn over(self, earlier: Overrides) -> Overrides {
         Overrides {
             class: self.class.or(earlier.class),

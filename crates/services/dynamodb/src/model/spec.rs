@@ -11,7 +11,7 @@ use crate::model::{
 /// Bits of a row space's number that name the index.
 const INDEX_BITS: u32 = 16;
 
-/// What a partition of this table or index is; none when the index is gone.
+/// The store's specification of a partition of this table or index; none if the index is gone.
 pub(crate) fn spec_of(table: &TableRecord, partition: &PartitionRecord) -> Option<PartitionSpec> {
     let number = partition.stored_under.unwrap_or(partition.table);
     let rows = TableKey(rows_of(number, partition.index));
@@ -67,7 +67,7 @@ pub(crate) fn fed_indexes(table: &TableRecord) -> Vec<GlobalIndex> {
         .collect()
 }
 
-/// The attribute by which items expire, while expiry is on.
+/// The TTL attribute, while TTL is enabled.
 pub(crate) fn ttl_attribute(table: &TableRecord) -> Option<String> {
     let ttl = table.ttl.as_ref()?;
     matches!(ttl.status, TtlStatus::Enabled | TtlStatus::Enabling).then(|| ttl.attribute.clone())

@@ -38,7 +38,7 @@ pub enum IndexStatus {
     Active,
 }
 
-/// How a global index that is added to a table gets the items that were there before it.
+/// How a GSI that is added to a table is backfilled.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IndexFill {
     /// The table's partitions put them into their outboxes.
@@ -79,11 +79,11 @@ pub enum KeyRole {
 pub struct KeyElement {
     /// The attribute's name.
     pub name: String,
-    /// What it is in the key.
+    /// Whether it is part of the partition key or of the sort key.
     pub role: KeyRole,
 }
 
-/// What an index holds beside its own keys and the table's.
+/// The attributes that an index projects, besides its own keys and the table's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Projection {
     /// Nothing.
@@ -103,7 +103,7 @@ pub struct LocalIndex {
     pub name: String,
     /// The table's partition key and another sort key.
     pub keys: Vec<KeyElement>,
-    /// What it holds.
+    /// Its projected attributes.
     pub projection: Projection,
 }
 
@@ -116,13 +116,13 @@ pub struct GlobalIndex {
     pub name: String,
     /// Up to four attributes on each side.
     pub keys: Vec<KeyElement>,
-    /// What it holds.
+    /// Its projected attributes.
     pub projection: Projection,
-    /// How far it is.
+    /// Its status.
     pub status: IndexStatus,
-    /// Whether the items that were there before it are still being put into it.
+    /// Whether existing items are still being backfilled.
     pub backfilling: bool,
-    /// How they get there. It counts only while the index is being created in a table that serves.
+    /// The backfill method. It matters only while the index is being created in a table that serves.
     #[serde(default, skip_serializing_if = "IndexFill::is_logged")]
     pub fill: IndexFill,
     /// Its provisioned throughput, its on-demand limits, its warm throughput.
@@ -134,7 +134,7 @@ pub struct GlobalIndex {
 pub enum Billing {
     /// Capacity units are reserved, and enforced.
     Provisioned,
-    /// What is used.
+    /// On-demand billing.
     PayPerRequest,
 }
 
@@ -175,7 +175,7 @@ pub enum TableClass {
 pub enum TtlStatus {
     /// Being switched on.
     Enabling,
-    /// Expired items go.
+    /// Expired items are deleted.
     Enabled,
     /// Being switched off.
     Disabling,
@@ -183,10 +183,10 @@ pub enum TtlStatus {
     Disabled,
 }
 
-/// Expiry of items.
+/// A table's TTL setting.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimeToLive {
-    /// The attribute that holds the second of expiry.
+    /// The TTL attribute, which holds a time in Unix seconds.
     pub attribute: String,
     /// Whether it is on.
     pub status: TtlStatus,
@@ -201,7 +201,7 @@ pub struct TableRecord {
     pub number: TableNumber,
     /// AWS's `TableId`: a UUID.
     pub table_id: String,
-    /// How far it is.
+    /// Its status.
     pub status: TableStatus,
     /// When it was asked for.
     pub created_at: UnixMillis,
@@ -232,7 +232,7 @@ pub struct TableRecord {
     pub deletion_protection: bool,
     /// Its tags.
     pub tags: BTreeMap<String, String>,
-    /// Expiry of items, once it was ever switched on.
+    /// Its TTL setting, if TTL was ever enabled.
     pub ttl: Option<TimeToLive>,
     /// Its resource policy, if it has one.
     pub resource_policy: Option<String>,
@@ -263,7 +263,7 @@ impl TableRecord {
         self.global_indexes.iter().find(|index| index.name == name)
     }
 
-    /// The global indexes that are being added past the logs.
+    /// The GSIs that are being added by bulk load, bypassing the Raft logs.
     pub(crate) fn unlogged_indexes(&self) -> impl Iterator<Item = &GlobalIndex> {
         let serves = matches!(self.status, TableStatus::Active | TableStatus::Updating);
         self.global_indexes.iter().filter(move |index| {
@@ -347,7 +347,7 @@ impl TableRecord {
         self.attributes.retain(|a| used.contains(a.name.as_str()));
     }
 
-    /// The attribute by which items expire, or are about to.
+    /// The TTL attribute, if TTL is enabled or being enabled.
     pub(crate) fn expiry_asked(&self) -> Option<&String> {
         let ttl = self.ttl.as_ref()?;
         matches!(ttl.status, TtlStatus::Enabling | TtlStatus::Enabled).then_some(&ttl.attribute)

@@ -1,4 +1,4 @@
-//! Who reads a table's changes: its streams and its backups.
+//! The consumers of a table's changes, called taps: its streams and its backups.
 
 use std::collections::BTreeSet;
 
@@ -10,9 +10,9 @@ use quorate_dynamo_store::{Tap, TapId, Taps};
 /// AWS's `StreamViewType`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StreamView {
-    /// Whether records have the item as it was.
+    /// Whether records have the item's old image.
     pub old: bool,
-    /// Whether they have it as it became.
+    /// Whether records have the item's new image.
     pub new: bool,
 }
 
@@ -21,7 +21,7 @@ pub struct StreamView {
 pub struct Stream {
     /// Its tap, which also says when it was asked for.
     pub tap: TapId,
-    /// What its records hold.
+    /// The item images that its records contain.
     pub view: StreamView,
     /// When it was switched off.
     pub ended_at: Option<UnixMillis>,
@@ -36,16 +36,16 @@ pub(crate) struct KinesisDestination {
     pub(crate) stream: Stream,
 }
 
-/// The taps of one table. Each change raises the revision, by which partitions tell a late word from a new one.
+/// The taps of one table. Each change raises the revision, by which partitions detect a stale update.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TableTaps {
     revision: u64,
     last: TapId,
     streams: Vec<Stream>,
     backups: BTreeSet<TapId>,
-    /// The one of `backups` that goes on for good.
+    /// The tap in `backups` that belongs to the continuous (PITR) backup.
     recovery: Option<TapId>,
-    /// The last one, also after it was disabled.
+    /// The last Kinesis destination, also after it was disabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) kinesis: Option<KinesisDestination>,
 }
@@ -137,7 +137,7 @@ impl TableTaps {
         }
     }
 
-    /// Forgets the streams that ended before a moment. False when there were none.
+    /// Forgets the streams that ended before a point in time. False when there were none.
     pub(crate) fn forget_streams(&mut self, before: UnixMillis) -> bool {
         let count = self.streams.len();
         self.streams
@@ -161,7 +161,7 @@ impl TableTaps {
         self.recovery.take_if(|own| *own == tap);
     }
 
-    /// As partitions are told of them.
+    /// The taps in the form that is sent to partitions.
     pub(crate) fn told(&self) -> Taps {
         let streams = self.all_streams().map(|stream| Tap {
             id: stream.tap,

@@ -16,12 +16,12 @@ pub(crate) struct BucketPlace {
     pub(crate) prefix: Option<String>,
 }
 
-/// What a transfer came to.
+/// The result of an export or an import.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Tally {
     pub(crate) items: u64,
     pub(crate) bytes: u64,
-    /// What was no item.
+    /// The number of invalid items that were skipped.
     pub(crate) skipped: u64,
     /// AWS's `FailureCode` and `FailureMessage`.
     pub(crate) failure: Option<(String, String)>,
@@ -48,7 +48,7 @@ pub(crate) enum Way {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Export {
-    /// An incremental export has the changes before this moment.
+    /// The backup and point in time to export. An incremental export has the changes before that time.
     pub(crate) of: BackupPoint,
     pub(crate) increment: Option<Increment>,
     pub(crate) encoding: Encoding,

@@ -1,4 +1,4 @@
-//! Asking a partition: the leader for writes and strong reads, any replica for the rest.
+//! RPCs to a partition: the leader for writes and strong reads, any replica for the rest.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::routing::eventual::Eventual;
 use crate::routing::routes::{PartitionRoute, Routes, TableRoute, Target};
 use crate::routing::silent::Silent;
 
-/// Longest time for which a leader is looked for.
+/// The timeout for finding a leader.
 const LEADER_WAIT: Duration = Duration::from_secs(5);
 /// Longest wait for the answer to a write: longer than a leader waits for its quorum.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -25,7 +25,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(2);
 const EVENTUAL_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a leader may work on an answer before the other replicas are asked whether one of them leads in its place.
 const LEADER_DOUBTED_AFTER: Duration = Duration::from_millis(400);
-/// Pause between two times that they are asked, and the longest wait for each answer.
+/// The interval and the timeout of those leadership queries.
 const LEADER_DOUBTED_EVERY: Duration = Duration::from_millis(150);
 /// Pause after all replicas were asked in vain.
 const ELECTION_PAUSE: Duration = Duration::from_millis(25);
@@ -77,7 +77,7 @@ pub(crate) struct Position {
     pub(crate) position: u64,
 }
 
-/// Where a question goes.
+/// The destination of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Destination {
     /// The partition that has this position.
@@ -133,7 +133,7 @@ impl PartitionCalls {
         route.ok_or(RouteError::Gone)
     }
 
-    /// The node that leads the first partition of a table at this moment, by its own word.
+    /// The node that currently claims to lead a table's first partition.
     ///
     /// # Errors
     /// `Gone` when there is no such table, `Catalog` when its records cannot be read.
@@ -144,7 +144,7 @@ impl PartitionCalls {
         Ok(self.leader_among(route, None).await)
     }
 
-    /// Asks for something that may be asked twice, from whom its freshness allows.
+    /// Sends an idempotent read to a replica that its consistency level allows.
     pub(crate) async fn read(
         &self,
         to: &Destination,
@@ -157,12 +157,12 @@ impl PartitionCalls {
         }
     }
 
-    /// Has the leader do something, once.
+    /// Sends a write to the leader, to be executed at most once.
     pub(crate) async fn write(&self, to: &Destination, op: Op) -> Result<Answer, RouteError> {
         self.lead(to, op, false).await
     }
 
-    /// Has the leader do something that does no harm when it is done twice.
+    /// Sends an idempotent request to the leader, with retries.
     pub(crate) async fn repeat(&self, to: &Destination, op: Op) -> Result<Answer, RouteError> {
         self.lead(to, op, true).await
     }
@@ -284,8 +284,8 @@ impl PartitionCalls {
         answer
     }
 
-    /// Asks the replica that is believed to lead, until another one says that it leads: a leader that is paused, or cut
-    /// off, answers nothing for as long as it is waited for. What it was asked may have been done all the same.
+    /// Calls the presumed leader, and gives up if another replica claims to lead: a paused or partitioned leader never replies.
+    /// The request may have been executed anyway.
     async fn ask_leader(
         &self,
         route: &PartitionRoute,
@@ -360,7 +360,7 @@ impl PartitionCalls {
     }
 }
 
-/// Learns from a refusal; returns why the question is to be put again.
+/// Updates the route from a refusal, and returns the reason for the retry.
 fn note_refusal(
     route: &PartitionRoute,
     asked: usize,

@@ -1,4 +1,4 @@
-//! Whom eventual reads ask.
+//! Replica selection for eventually consistent reads.
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use crate::routing::routes::PartitionRoute;
 
 /// Longest time for which an eventual read waits for a global index to follow what was just written.
 const INDEX_WAIT: Duration = Duration::from_millis(60);
-/// The same for [`EventualReads::Fresh`].
+/// The timeout for a GSI to catch up under [`EventualReads::Fresh`].
 const FRESH_INDEX_WAIT: Duration = Duration::from_secs(2);
 
-/// Whom eventual reads ask.
+/// The replica selection policy for eventually consistent reads.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum EventualReads {
     /// Any replica, whatever it has.
@@ -31,7 +31,7 @@ pub enum EventualReads {
     Fresh,
 }
 
-/// What is known for it.
+/// The replica selection policy, with its state.
 pub(super) enum Eventual {
     Any,
     Near(Recent),
@@ -84,7 +84,7 @@ impl PartitionCalls {
         }
     }
 
-    /// The same of a write that was part of a transaction.
+    /// Records a transaction's write, so that later reads find it.
     pub(crate) fn note_written(&self, to: &Position, answer: &WriteAnswer) {
         if let Ok(Some(table)) = self.table(&to.table)
             && let Some(route) = table.at(to.index, to.position)

@@ -59,8 +59,8 @@ impl PartitionCalls {
         Ok(true)
     }
 
-    /// A moment that has every write that was acknowledged before the call, and none that begins after it, whatever the nodes'
-    /// clocks say.
+    /// A timestamp that covers every write that was acknowledged before the call, and none that begins after it, whatever the
+    /// nodes' clocks say.
     pub(crate) async fn fix_point(
         &self,
         name: &str,

@@ -1,7 +1,7 @@
 //! From a table's name and a key to the node that can answer.
 //!
-//! Owns the routing table of one process: what the catalog says, and what was learnt from answers. It is never wrong for
-//! long: a node that is asked in vain says so, and the next look at the catalog puts it right.
+//! Owns the routing table of one process: what the catalog says, and what was learnt from answers. It is never wrong for long: a
+//! node refuses a misrouted request, and the next refresh from the catalog corrects the route.
 
 mod calls;
 mod eventual;

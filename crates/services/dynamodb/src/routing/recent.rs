@@ -1,10 +1,10 @@
-//! What was written lately through this process, so that eventual reads of it find it.
+//! Tracks recent writes through this process, so that eventual reads see them (read-your-writes).
 //!
-//! A follower hears of a commit a moment after the client does. At AWS that moment is over before the client's next request
-//! arrives; where all is on one machine or in one room it may not be. So what was just written is read at the leader, and
-//! everything else at any replica.
+//! A follower learns of a commit slightly after the client does. At AWS that lag is over before the client's next request
+//! arrives; on one machine or a LAN it may not be. So recently written data is read from the leader, and everything else from any
+//! replica.
 //!
-//! A mark is a slot of a fixed table. Two marks may share one: then a read more goes to a leader.
+//! A mark is a slot of a fixed table. Two marks may share one: then an extra read goes to a leader.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -16,14 +16,14 @@ const RECENT_FOR: Duration = Duration::from_millis(200);
 /// Slots, 32 KiB of them.
 const SLOTS: usize = 4096;
 
-/// What a mark is about.
+/// The data that a recent write has touched.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Mark {
     /// The items at one hash position.
     Position(PartitionNumber, u64),
     /// Anything in the partition.
     Partition(PartitionNumber),
-    /// What the partition's global indexes hold of it.
+    /// The partition's rows in its GSIs.
     Indexes(PartitionNumber),
 }
 
@@ -65,7 +65,7 @@ impl Recent {
         self.slots[mark.slot()].store(self.now(), Ordering::Relaxed);
     }
 
-    /// Whether one was, not long ago.
+    /// Whether a write with this mark was acknowledged recently.
     pub(super) fn holds(&self, mark: Mark) -> bool {
         let noted = self.slots[mark.slot()].load(Ordering::Relaxed);
         noted > 0 && u128::from(self.now().saturating_sub(noted)) < RECENT_FOR.as_millis()

@@ -135,7 +135,7 @@ impl Routes {
         }
     }
 
-    /// The table of that name, as the view has it at this moment.
+    /// The table of that name, from the current view.
     ///
     /// # Errors
     /// `Unreadable` when this build cannot read a record.

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use crate::model::IndexNumber;
 use crate::throttle::{Draw, Drawn, Limit, Side, UNIT};
 
-/// Longest time for which a gateway is told not to ask: a limit that is raised has effect after it.
+/// The longest backoff given to a gateway, which bounds how long a raised limit takes to apply.
 const WAIT_MAX_MS: u64 = 250;
 
 /// Units that were not used yet, or are owed.
@@ -17,7 +17,7 @@ pub(crate) struct Bucket {
     limit: Limit,
     /// Thousandths of units. Below zero when requests cost more than was there.
     level: i64,
-    /// When the level was right.
+    /// When the level was last updated.
     at_ms: u64,
 }
 
@@ -44,7 +44,7 @@ impl Bucket {
         Drawn { granted, wait_ms }
     }
 
-    /// Adds what the time since the last look gives. A unit a second is a thousandth a millisecond.
+    /// Refills the bucket for the elapsed time. One unit per second is one thousandth per millisecond.
     fn bring_forward(&mut self, now_ms: u64) {
         let passed = now_ms.saturating_sub(self.at_ms);
         let gained = passed.saturating_mul(self.limit.rate);
@@ -55,7 +55,7 @@ impl Bucket {
         self.at_ms = self.at_ms.max(now_ms);
     }
 
-    /// How long it takes until something is there, bounded.
+    /// The time until tokens are available, capped.
     fn wait_ms(&self) -> u64 {
         let missing = self.level.min(0).unsigned_abs() + 1;
         missing

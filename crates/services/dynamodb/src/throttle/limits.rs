@@ -1,7 +1,7 @@
-//! A gateway's side: what it has drawn and not used.
+//! A gateway's side of throttling: the capacity that it has drawn and not yet used.
 //!
-//! A request is let in while there is something left, and charged when its cost is known; what it cost beyond that is
-//! owed, and paid at the next draw. Where the bucket does not answer, requests are let in: a limit is no reason to be down.
+//! A request is admitted while capacity is left, and charged when its cost is known. Any excess is paid at the next draw. If the
+//! bucket does not respond, throttling fails open: a limit must not cause an outage.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -12,14 +12,15 @@ use crate::model::{IndexNumber, TableNumber};
 use crate::routing::{PartitionCalls, Position};
 use crate::throttle::{Draw, Drawn, Limit, Side, UNIT};
 
-/// A draw asks for the units of this part of a second. What an idle gateway holds is lost to the others, so it is small.
+/// A draw requests 1/N of a second's capacity. It is small, because the capacity that an idle gateway holds is lost to the
+/// others.
 const DRAWS_A_SECOND: u64 = 4;
 /// Longest wait for the bucket's answer.
 const DRAW_TIMEOUT: Duration = Duration::from_millis(300);
 /// Limits that are remembered; beyond, those that nobody uses are forgotten.
 const ACCOUNTS_MAX: usize = 4_096;
 
-/// Which limit.
+/// Identifies one throughput limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Key {
     pub(crate) table: TableNumber,
@@ -27,7 +28,7 @@ pub(crate) struct Key {
     pub(crate) side: Side,
 }
 
-/// What a gateway has drawn in one region.
+/// A gateway's drawn capacity in one region.
 #[derive(Default)]
 pub struct Limits {
     accounts: Mutex<HashMap<Key, Arc<Account>>>,
@@ -36,7 +37,7 @@ pub struct Limits {
 #[derive(Default)]
 struct Account {
     state: Mutex<State>,
-    /// Held by who draws: the others wait for what comes of it.
+    /// Held during a draw, so that other requests wait for its result.
     drawing: tokio::sync::Mutex<()>,
 }
 
@@ -49,7 +50,7 @@ struct State {
 }
 
 impl State {
-    /// Whether the request is let in; none when a draw has to say so.
+    /// Whether the request is admitted; none if a draw is needed to decide.
     fn try_take(&mut self, limit: Limit, estimate: u64, now: Instant) -> Option<bool> {
         if self.left > 0 {
             self.left = self.left.saturating_sub_unsigned(estimate);
@@ -79,8 +80,8 @@ impl State {
 }
 
 impl Limits {
-    /// Whether a request is let in under this limit. `estimate` thousandths of units are taken for it at once, so that
-    /// requests that come together do not all find the same units.
+    /// Whether a request is admitted under this limit. `estimate` thousandths of units are taken for it at once, so that
+    /// concurrent requests do not all find the same units.
     pub(crate) async fn admit(
         &self,
         calls: &PartitionCalls,
@@ -103,7 +104,7 @@ impl Limits {
         account.try_take(limit, estimate).unwrap_or(false)
     }
 
-    /// Charges what a request cost in place of what was taken for it.
+    /// Replaces a request's estimated cost with its actual cost.
     pub(crate) fn settle(&self, key: Key, estimate: u64, cost: u64) {
         let account = self.account(key);
         let mut state = account.lock();

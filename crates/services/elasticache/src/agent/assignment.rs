@@ -1,4 +1,4 @@
-//! What the catalog says of one member at one moment, and how its record is changed.
+//! Reads a member's state from the catalog, and updates its record.
 
 use quorate_control::{CatalogError, Stored, Txn, retry};
 
@@ -86,8 +86,8 @@ impl AgentHost {
             && member.is_some_and(|member| member.node.as_ref() == Some(&self.config.node))
     }
 
-    /// Changes a cache's record, and tells an event when that changed something. Reads anew and tries again when another
-    /// writer came first. Does nothing when the cache is gone.
+    /// Changes a cache's record, with an event if anything changed. Rereads and retries on a write conflict. Does nothing if the
+    /// cache is gone.
     pub(crate) async fn change(
         &self,
         cache: &Stored<Cache>,

@@ -1,4 +1,4 @@
-//! One member of a cluster: what its engine says of the cluster, brought to what the record says of it.
+//! Reconciles one cluster member's view of the cluster with the catalog's record.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -21,17 +21,17 @@ use crate::decide::whole::copied_epoch;
 use crate::events;
 use crate::model::{Cache, Order, Shard, SlotRange, Status};
 
-/// How long a change of primary without loss may take once the engine was told: it gives up by itself after five seconds.
+/// The timeout for a lossless failover once the engine has the command. The engine itself aborts after five seconds.
 const PROMOTION_MAX: Duration = Duration::from_secs(6);
-/// How long the record asks for such a change before the primary stays what it is.
+/// How long the record requests a lossless failover before it is abandoned.
 const COORDINATED_MAX_MS: u64 = 20_000;
-/// How long a vote may take to begin: engines look every 100 ms.
+/// How long a vote may take to begin: engines poll every 100 ms.
 const VOTE_MAX: Duration = Duration::from_secs(1);
 const VOTE_POLL_EVERY: Duration = Duration::from_millis(20);
-/// How often an engine is told to carry a user's failover out: it gives up when its primary is slow to stand still.
+/// The most attempts at a user's failover. An engine aborts one if its primary is slow to pause writes.
 const TEST_FAILOVER_TRIES_MAX: u32 = 5;
 
-/// What a member's driver keeps in mind of the cluster while its engine runs.
+/// The cluster state that a member's driver keeps while its engine runs.
 #[derive(Default)]
 pub(crate) struct ClusterNotes {
     /// Since when its engine knows all members.
@@ -50,13 +50,13 @@ pub(crate) struct ClusterNotes {
     pub(crate) target: Option<Target>,
 }
 
-/// What a look at the cluster came to.
+/// The result of one reconcile pass over the cluster.
 pub(crate) enum Reconciled {
     /// A step was done.
     Busy,
-    /// The engine does not play its part yet.
+    /// The engine is still joining the cluster in its role.
     Joins,
-    /// It does.
+    /// The engine has its role in the cluster.
     Formed,
 }
 
@@ -70,7 +70,7 @@ enum Raised {
 }
 
 impl Member {
-    /// Looks at the cluster with the eyes of the own engine, and does what is next.
+    /// Reads the local engine's view of the cluster, and executes the next step.
     pub(crate) async fn reconcile_cluster(
         &mut self,
         cache: &Stored<Cache>,
@@ -232,7 +232,8 @@ impl Member {
         self.host.change(cache, None, change).await
     }
 
-    /// Whether the newest record still names this member: a host that was cut off hears of the cluster before it hears of that.
+    /// Whether the newest record still names this member: a host that was cut off gets the cluster's gossip before the catalog's
+    /// update.
     async fn is_named(&self, cache: &Stored<Cache>) -> Result<bool, CatalogError> {
         let newest = self.host.catalog.read::<Cache>(&cache.id).await?;
         let shards = newest.as_ref().map(|read| &read.record.topology.shards);
@@ -243,9 +244,9 @@ impl Member {
     /// Sees to it that a takeover leads above every epoch that the lost primary may have. At the same one, that primary would
     /// win its slots back when it returns, and what was written meanwhile would be lost.
     ///
-    /// `TAKEOVER` raises the epoch only where the own one is not the highest known. The replica may be at the highest itself,
-    /// and a primary may have raised its own a moment before it died. So a vote raises the cluster's epoch first, then the
-    /// replica's follows. Source: `clusterBumpConfigEpochWithoutConsensus` of Redis 7, and what it was seen to do.
+    /// `TAKEOVER` raises the epoch only where the own one is not the highest known. The replica may be at the highest itself, and
+    /// a primary may have raised its own just before it died. So a vote raises the cluster's epoch first, then the replica's
+    /// follows. Source: `clusterBumpConfigEpochWithoutConsensus` of Redis 7, and what it was seen to do.
     async fn raise_epoch(&self) -> Result<Raised, StepError> {
         let Some(redis) = self.engine.as_ref().and_then(Engine::redis) else {
             return Err(StepError::Host(String::from("the engine has ended")));
@@ -270,7 +271,7 @@ impl Member {
         )))
     }
 
-    /// Has the own engine come to lead. A user's order is carried out by who takes it out of the record.
+    /// Promotes the local engine. The member that removes a user's failover order from the record executes it.
     async fn promote(
         &mut self,
         cache: &Stored<Cache>,
@@ -294,7 +295,7 @@ impl Member {
         }
     }
 
-    /// Whether the engine is to be told to carry out a user's failover. Told often enough, it is over, and an event says so.
+    /// Whether to send the engine a user's failover command. After too many attempts, gives up and emits an event.
     async fn begins_test_failover(&mut self, cache: &Stored<Cache>) -> Result<bool, StepError> {
         let tries = self.cluster.test_failover_tries;
         if tries.is_none() && !self.take_order(cache).await? {

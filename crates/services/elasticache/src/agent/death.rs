@@ -17,7 +17,7 @@ use crate::agent::member::Member;
 use crate::model::Cache;
 
 const CONNECT_MAX: Duration = Duration::from_millis(200);
-/// After the connection has ended, the agent looks this often for this long: the replica may notice a little later.
+/// After the connection closes, the agent polls at this interval for a while: the replica may notice a little later.
 const ALERT_EVERY: Duration = Duration::from_millis(10);
 const ALERT_FOR: Duration = Duration::from_millis(500);
 
@@ -31,7 +31,7 @@ pub(crate) struct Vigil {
 }
 
 impl Vigil {
-    /// Takes in what the engine says of its primary.
+    /// Updates the watch from the engine's replication status.
     pub(crate) async fn poll(&mut self, replica: Option<&ReplicaInfo>) {
         let Some((primary, linked)) = replica.and_then(|r| Some((r.primary?, r.linked))) else {
             *self = Vigil::default();
@@ -41,7 +41,7 @@ impl Vigil {
         let may_be_dead = !linked && (self.primary_dead || self.is_alert());
         self.primary_dead = may_be_dead && refuses(primary).await;
         if linked && self.line.is_none() && !self.is_alert() {
-            // Without a line, elections find a death as they find silence.
+            // Without this connection, a dead primary is detected by timeout, like a silent one.
             let line = timeout(CONNECT_MAX, TcpStream::connect(primary)).await;
             self.line = line.ok().and_then(Result::ok).map(|line| (primary, line));
         }

@@ -1,4 +1,4 @@
-//! The driver of one member: looks, asks what is next, does it, until the member is gone.
+//! The reconcile loop of one member: reads the state, decides the next step and executes it, until the member is gone.
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Driven, Progress, Txn, key_of};

@@ -1,4 +1,4 @@
-//! An election, of the Sentinels or of a cluster, taken over into the catalog.
+//! Records the result of a Sentinel or cluster election in the catalog.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::decide::endpoints::{Sight, Sights, decide_endpoints};
 use crate::events;
 use crate::model::{Cache, MemberNumber, ShardNumber};
 
-/// Who leads a shard since an election.
+/// A shard's newly elected primary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Election {
     pub(crate) shard: ShardNumber,
@@ -63,7 +63,7 @@ impl AgentHost {
         tracing::warn!(cache = %read.id, shard = number.0, from = old.0, to = new.0, elected = election.config_epoch, "failover");
         txn = events::tell(txn, UnixMillis::now(), &read.id, &record, &message);
         match self.catalog.commit(txn).await {
-            // Another zone's agent wrote the same, or somebody else something: the next look sees it.
+            // A conflict means that another agent recorded this election, or another change came first. The next poll sees it.
             Ok(_) | Err(CatalogError::Conflict { .. }) => Ok(()),
             Err(e) => Err(e.into()),
         }

@@ -16,7 +16,7 @@ use crate::decide::whole::{becomes_whole, may_be_promoted};
 use crate::model::Durability;
 use crate::offerings::Directive;
 
-/// How long an engine may take to stop in order.
+/// The timeout for an engine's clean shutdown.
 pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The setting by which Sentinels know whom they may promote: nobody whose priority is 0.
@@ -54,17 +54,17 @@ pub(crate) struct Engine {
     pub(crate) directives: Vec<Directive>,
     /// The accounts that may log in; Memcached has none.
     pub(crate) accounts: Option<Accounts>,
-    /// As it was at the last look.
+    /// The engine's INFO from the last poll.
     pub(crate) info: Option<ServerInfo>,
     /// The primary that it follows, as far as its agent knows: none when it leads.
     pub(crate) role: Option<SocketAddr>,
-    /// When somebody else last changed that, and the record's epoch at that moment.
+    /// When something other than the agent last changed its role, and the record's epoch at that time.
     pub(crate) moved: Option<(Instant, Epoch)>,
-    /// When it last said how it is.
+    /// When it last answered a status query.
     pub(crate) answered: Option<Instant>,
     /// When it was started.
     pub(crate) since: Instant,
-    /// Parameters that it runs without, as it refuses them, each with its words.
+    /// Parameters that it runs without, as it refuses them, each with its error message.
     pub(crate) refused: BTreeMap<String, String>,
     /// Whether it has all that it ever acknowledged.
     pub(crate) is_whole: bool,
@@ -77,7 +77,7 @@ pub(crate) struct Engine {
 }
 
 impl Engine {
-    /// A Redis engine says how it is. `is_primary`: the record names it.
+    /// Records a Redis engine's INFO. `is_primary`: the record names it as primary.
     pub(crate) fn note_info(&mut self, info: ServerInfo, epoch: Epoch, is_primary: bool) {
         let follows = info.replica.as_ref().and_then(|replica| replica.primary);
         self.promotable = may_be_promoted(self.promotable, self.role.is_none(), &info);
@@ -90,12 +90,12 @@ impl Engine {
         self.answered = Some(Instant::now());
     }
 
-    /// Whether it is still to copy its primary, and has nothing, or not everything, until then.
+    /// Whether the engine still awaits a full sync from its primary, and so has incomplete data.
     pub(crate) fn begins(&self) -> bool {
         self.role.is_some() && !self.is_whole
     }
 
-    /// Its agent has just changed whom it follows.
+    /// Records that the agent has changed the engine's primary.
     pub(crate) fn note_role(&mut self, primary: Option<SocketAddr>) {
         self.promotable &= self.role.is_some() || primary.is_none();
         self.role = primary;
@@ -117,7 +117,7 @@ impl Engine {
         }
     }
 
-    /// Stops it in order; kills it when it does not stop in time.
+    /// Stops it cleanly; kills it when it does not stop in time.
     pub(crate) async fn end(&self) -> ExitKind {
         match self.process().stop(STOP_TIMEOUT).await {
             Ok(kind) => kind,

@@ -1,5 +1,5 @@
-//! An engine that does not start, or ends as soon as it has: it is tried again after growing pauses, and its last words are in
-//! an event and in the member's report.
+//! Handles an engine that fails to start or exits at once. It is retried with exponential backoff, and its last log lines go into
+//! an event and the member's report.
 
 use std::time::{Duration, Instant};
 
@@ -13,14 +13,14 @@ use crate::events;
 use crate::model::{Cache, Member as MemberRecord};
 use crate::offerings::Directive;
 
-/// The pause after the first try; it doubles with each.
+/// The initial backoff; it doubles with each attempt.
 const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
-/// How long an engine has to run to be one that starts.
+/// How long an engine must run to count as started.
 const STARTED_AFTER: Duration = Duration::from_secs(10);
-/// How long nothing may come of any try until users are told: a disk that is full for a moment is none of their business.
+/// How long all attempts must fail before users are notified, so that a briefly full disk causes no event.
 const TOLD_AFTER: Duration = Duration::from_secs(5);
-/// Lines and characters of an engine's last words that are told.
+/// The limits on the lines and characters quoted from an engine's log.
 const LINES_MAX: usize = 3;
 const CHARACTERS_MAX: usize = 400;
 
@@ -45,7 +45,7 @@ pub(crate) struct Failing {
 }
 
 impl Member {
-    /// Why the engine is not started yet, if it failed a moment ago. What was changed since is tried at once.
+    /// The reason for delaying the engine's start, during the backoff after a failure. Changed settings are tried at once.
     pub(crate) fn pauses(
         &self,
         cache: &Cache,
@@ -129,7 +129,7 @@ pub(crate) fn early_end(exit: &ExitKind, ran: Duration) -> Option<String> {
     (ran < STARTED_AFTER).then_some(why)
 }
 
-/// An error as users are told it: of an engine's log its last lines.
+/// An error in the form shown to users, with only the last lines of an engine's log.
 pub(crate) fn in_short(error: &StepError) -> String {
     match error {
         StepError::Engine(EngineError::ExitedEarly { exit, log_tail }) => {

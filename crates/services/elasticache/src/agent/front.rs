@@ -67,7 +67,7 @@ impl Member {
         Ok(())
     }
 
-    /// Brings the way that a running engine listens and connects to what the record says.
+    /// Reconciles how a running engine listens and connects with the record.
     pub(crate) async fn reconcile_listeners(
         &mut self,
         cache: &Stored<Cache>,

@@ -1,4 +1,4 @@
-//! A change of primary without loss: the Sentinels have let go, the primary hands over, the record follows.
+//! A lossless switchover: the Sentinels stop monitoring, the primary hands over, and the record is updated.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -14,14 +14,14 @@ use crate::agent::member::Member;
 use crate::events;
 use crate::model::{Cache, Coordinated, Sentinel, Shard};
 
-/// How long the Sentinels may take to let go; without Sentinels nobody is promoted, so it must end.
+/// The timeout for the Sentinels to stop monitoring. There is no automatic failover meanwhile, so this phase must be bounded.
 const RELEASE_MAX_MS: u64 = 10_000;
 /// How long a primary holds writes back until its replica has everything.
 const HAND_OVER_MAX: Duration = Duration::from_secs(5);
 const POLL_EVERY: Duration = Duration::from_millis(20);
 
 impl Member {
-    /// Hands over, when this member is the primary that is to, and every Sentinel has let go.
+    /// Performs the switchover, if this member is the outgoing primary and every Sentinel has stopped monitoring it.
     pub(crate) async fn hand_over(
         &mut self,
         cache: &Stored<Cache>,
@@ -58,8 +58,8 @@ impl Member {
         Ok(nodes.all(|s| coordinated.released.iter().any(|n| n.as_str() == s.id)))
     }
 
-    /// Has the engine hand over to `to`. It does once it follows that one and the link is up: until then `to` may not lead yet.
-    /// The error says why it leads on.
+    /// Makes the engine hand over to `to`. That is complete once it replicates from `to` with the link up; before, `to` may not
+    /// lead yet. An error says why the engine is still primary.
     async fn turn(&self, to: SocketAddr) -> Result<(), String> {
         let Some(redis) = self.engine.as_ref().and_then(Engine::redis) else {
             return Err(String::from("the primary has no engine"));
@@ -98,7 +98,7 @@ impl Member {
         }
     }
 
-    /// Writes how it ended. Who asked for another primary hears of a failure by an event.
+    /// Records the switchover's result. An event reports a failure to the user who requested it.
     async fn end_coordination(
         &self,
         cache: &Stored<Cache>,

@@ -1,4 +1,4 @@
-//! What an agent works with: its node, the engines found on its host, its way to the catalog.
+//! An agent's dependencies: its node, its host's engines, and its catalog client.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr, TcpListener};
@@ -31,7 +31,7 @@ use crate::model::{Cache, Engine, EngineVersion, Host, WATCH_KEY, WatchReport, W
 
 /// Engines listen on ports of this range: below the ports that systems give to outgoing connections.
 const ENGINE_PORTS: std::ops::Range<u16> = 20_000..30_000;
-/// Those of clusters: their buses have ports below, which are not to be those of nodes.
+/// The ports of cluster-mode engines. Their bus ports are lower, and must not collide with the nodes' ports.
 const CLUSTER_ENGINE_PORTS: std::ops::Range<u16> = 20_000..27_000;
 const PORT_TRIES: u32 = 200;
 
@@ -40,7 +40,7 @@ const CLUSTER_BUS: &str = "cluster-bus";
 
 const UNBROKEN: &str = "no holder of the lock panics";
 
-/// What an agent goes by.
+/// The agent's configuration.
 #[derive(Debug, Clone)]
 pub struct AgentConfig {
     /// The node.
@@ -66,7 +66,7 @@ pub struct Installs {
     pub memcached: Vec<MemcachedInstall>,
 }
 
-/// The agent's surroundings.
+/// The agent's shared dependencies.
 pub struct AgentHost {
     pub(crate) config: AgentConfig,
     pub(crate) catalog: Catalog,
@@ -81,11 +81,11 @@ pub struct AgentHost {
     pub(crate) recorder: Recorder,
     issuer: EngineIssuer,
     guard: GuardProgram,
-    /// Which may become more while the node runs.
+    /// The installed engines. More can be added while the node runs.
     installs: RwLock<Arc<Installs>>,
-    /// What this node's Sentinels say, by cache: where the primary is, and what else is told of it.
+    /// The local Sentinels' view of each cache: its primary's address, and its monitoring state.
     elected: Mutex<BTreeMap<String, (SocketAddr, Watched)>>,
-    /// Rings when one of them names another primary, or finds one down or back.
+    /// Notified when a local Sentinel names another primary, or finds one down or back up.
     pub(crate) turns: watch::Sender<()>,
     /// When a replica of this zone was last fenced.
     pub(crate) fenced_at: watch::Sender<Option<std::time::Instant>>,
@@ -93,7 +93,7 @@ pub struct AgentHost {
 }
 
 impl AgentHost {
-    /// Puts an agent's surroundings together. `installs` may be empty: the node then runs no engines and says so.
+    /// Creates the agent's shared state. `installs` may be empty: the node then runs no engines and says so.
     #[must_use]
     pub fn new(
         config: AgentConfig,
@@ -137,20 +137,20 @@ impl AgentHost {
         AgentHost { recorder, ..self }
     }
 
-    /// The same with an archive: without one, snapshots fail and say so.
+    /// Sets the archive: without one, snapshots fail and say so.
     #[must_use]
     pub fn with_archive(self, archive: Option<Archive>) -> AgentHost {
         AgentHost { archive, ..self }
     }
 
-    /// The same with a way to other nodes.
+    /// Sets the RPC client for other nodes.
     #[must_use]
     pub fn with_caller(mut self, caller: Arc<Caller>) -> AgentHost {
         self.caller = Some(caller);
         self
     }
 
-    /// The same with the access keys that sign IAM tokens.
+    /// Sets the access keys that sign IAM tokens.
     #[must_use]
     pub fn with_access_keys(self, login_check: LoginCheck) -> AgentHost {
         AgentHost {
@@ -196,7 +196,7 @@ impl AgentHost {
     /// Takes note of engines that have come or gone, and tells the catalog. Servers that run go on with theirs.
     ///
     /// # Errors
-    /// As the catalog: it was not told then.
+    /// The catalog could not be updated.
     pub async fn take_installs(&self, installs: Installs) -> Result<(), CatalogError> {
         *self.installs.write().expect(UNBROKEN) = Arc::new(installs);
         self.register().await
@@ -244,7 +244,7 @@ impl AgentHost {
         })
     }
 
-    /// What the engine of a cluster shows to the engines that it connects to.
+    /// The client certificates that a cluster's engine presents to its peers.
     pub(crate) fn client_certificates(&self) -> Result<TlsPem, EngineError> {
         let failed = |e| EngineError::io("make a certificate")(std::io::Error::other(e));
         let issued = self.issuer.client(CLUSTER_BUS).map_err(failed)?;
@@ -255,8 +255,8 @@ impl AgentHost {
         })
     }
 
-    /// A port on which nothing listens, and that no member here has that is down at the moment: other engines of its
-    /// cluster would take a stranger there for it. With a free one for the bus of a cluster.
+    /// A free port that no stopped local member owns, because that member's cluster would mistake another engine there for it. In
+    /// cluster mode the bus port is free too.
     pub(crate) fn free_port(&self, cluster_mode: bool) -> Result<u16, StepError> {
         let ip = self.config.engine_ip;
         let mut taken = BTreeSet::new();
@@ -346,7 +346,7 @@ impl AgentHost {
     /// Tells the catalog which engines this host has.
     ///
     /// # Errors
-    /// As the catalog.
+    /// The catalog could not be updated.
     pub(crate) async fn register(&self) -> Result<(), CatalogError> {
         let installs = self.installs();
         let redis = installs.redis.iter().map(|i| EngineVersion {

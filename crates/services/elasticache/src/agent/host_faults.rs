@@ -42,7 +42,7 @@ impl Member {
 
     /// Keeps the engine down while its node is withdrawn, if its shard can do without it. True if the member takes no other step.
     ///
-    /// Sentinels and clusters judge by pings, which such a host still answers.
+    /// Sentinels and clusters detect failures by pings, which such a host still answers.
     pub(super) async fn stays_down(&mut self, cache: &Cache, shard: &Shard) -> bool {
         let is_dispensable = cache.settings.automatic_failover && shard.members.len() > 1;
         if !(self.host.lease.is_withdrawn() && is_dispensable) {

@@ -1,4 +1,5 @@
-//! A durable member: tells its front whom replies wait for, and as a primary keeps the record of the replicas in sync.
+//! A durable member: tells its front which replicas a reply must wait for, and as a primary keeps the record of the replicas in
+//! sync.
 //!
 //! Invariant: the primary waits for every replica that the record names, or may come to name by a write that is under way.
 
@@ -83,7 +84,7 @@ impl Engine {
 }
 
 impl Member {
-    /// Does what a durable engine needs at this look.
+    /// Runs one reconcile pass of a durable engine's synchronous replication.
     pub(crate) async fn keep_in_sync(
         &mut self,
         cache: &Stored<Cache>,
@@ -170,7 +171,7 @@ impl Member {
         Ok(())
     }
 
-    /// Those replicas that are trusted, or say that their append-only file is whole.
+    /// Those replicas that are trusted, or say that their append-only file is complete.
     async fn with_whole_logs(
         &self,
         cache: &Cache,
@@ -199,7 +200,7 @@ impl Member {
         shard: &Shard,
         replicas: &Replicas,
     ) -> Result<bool, StepError> {
-        // Whatever comes of this write, the next look writes again unless it is known to have succeeded.
+        // Whatever comes of this write, the next poll writes again unless it is known to have succeeded.
         if let Some(engine) = &mut self.engine {
             engine.sync.recorded = None;
         }

@@ -59,7 +59,7 @@ impl CacheLog {
         Ok(all)
     }
 
-    /// Tells it from all other logs of its node, for ever.
+    /// An id that is unique among all logs of its node, and never reused.
     pub fn id(&self) -> String {
         format!("{}/{}", self.folder, self.log_type)
     }

@@ -1,4 +1,4 @@
-//! What a member's folder is: which life of the member, and its port. `member.json`, replaced whole.
+//! `member.json`, which records the incarnation and port of a member's folder. It is replaced atomically.
 
 use std::fs;
 use std::io;
@@ -20,7 +20,7 @@ pub(crate) struct Marker {
     pub(crate) incarnation: u32,
     /// Where its engine listens.
     pub(crate) port: u16,
-    /// Whether the engine ended in order when it last ran, and so wrote down everything that it had.
+    /// Whether the engine last shut down cleanly, and so persisted all its data.
     #[serde(default)]
     pub(crate) is_whole: bool,
     /// With cluster mode: the newest of the cluster's epochs whose writes it then had.
@@ -51,7 +51,7 @@ impl Marker {
         }
     }
 
-    /// The same, of an engine that has ended, or runs: then it is not whole yet.
+    /// The marker with an engine's shutdown state. A running engine's data does not count as complete yet.
     pub(crate) fn with_end(self, is_whole: bool, has_epoch: u64) -> Marker {
         Marker {
             is_whole,
@@ -73,7 +73,7 @@ impl Marker {
         }
     }
 
-    /// Writes the marker by a temporary neighbour, fsync and rename.
+    /// Writes the marker by a temporary file, fsync and rename.
     pub(crate) fn write(&self, root: &Path) -> Result<(), EngineError> {
         let path = root.join("member.json");
         let temporary = root.join("member.json.tmp");

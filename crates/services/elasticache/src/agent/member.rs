@@ -1,4 +1,4 @@
-//! One member as its agent holds it: folder, engine, what was noticed of both, and the steps that it takes.
+//! The agent's state for one member: its folder, its engine, observations of both, and its steps.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -33,26 +33,26 @@ use crate::model::{
     Shard,
 };
 
-/// A member and what its driver keeps in mind between two looks.
+/// A member, with the state that its driver keeps between polls.
 pub(crate) struct Member {
     pub(crate) host: Arc<AgentHost>,
     pub(crate) id: MemberId,
     pub(crate) engine: Option<Engine>,
     pub(crate) root: PathBuf,
-    /// Its cache's id; empty before the first look.
+    /// Its cache's id; empty before the first poll.
     pub(crate) cache_id: String,
     pub(crate) encrypted_folder: EncryptedFolder,
     /// The snapshot that is being taken of it.
     pub(crate) taking: Option<Taking>,
     /// How often it could not begin with the data of a snapshot.
     pub(crate) restore_failures: u32,
-    /// What was tried in vain since an engine last ran.
+    /// The failed start attempts since an engine last ran.
     pub(crate) failing: Option<Failing>,
     /// Since when there is no engine.
     pub(crate) down_since: Instant,
     /// When its engine, on a withdrawn node, was last found to have the only current copy.
     pub(crate) last_copy_at: Option<Instant>,
-    /// Since when its engine, a replica, is without its primary: in a cluster, holds it for gone and has all that it had.
+    /// When this replica lost its primary. In a cluster, it must consider the primary down, and have all its data.
     pub(crate) lost_since: Option<Instant>,
     /// Whether its engine, of a cluster, knows slots that nobody serves.
     pub(crate) uncovered: bool,
@@ -66,7 +66,7 @@ pub(crate) struct Member {
     pub(crate) cluster: ClusterNotes,
     pub(crate) vigil: Vigil,
     pub(crate) measured: Measured,
-    /// Rings when a Sentinel of this node names another primary.
+    /// Notified when a Sentinel of this node names another primary.
     pub(crate) turns: watch::Receiver<()>,
 }
 
@@ -125,7 +125,7 @@ impl Member {
         self.vigil = Vigil::default();
     }
 
-    /// Asks the engine how it is. `primary`: where the recorded one is, if it is another member.
+    /// Queries the engine's status. `primary`: the recorded primary's address, if it is another member.
     async fn ask(
         &mut self,
         cache: &Cache,
@@ -296,8 +296,8 @@ impl Member {
         Ok(Progress::Done)
     }
 
-    /// Whether the record has named another primary since, as far as can be known. A node that has just started sees the past for a
-    /// moment: an engine would begin as the replica of a primary that was replaced, by this very member perhaps.
+    /// Whether the local view is known to be stale, with another primary in the newest record. On a node that has just started,
+    /// an engine could otherwise replicate from a replaced primary, perhaps one that this member replaced.
     async fn sees_the_past(&self, cache: &Stored<Cache>, shard: &Shard) -> bool {
         // Without a quorum nothing is newer.
         let Ok(newest) = self.host.catalog.read::<Cache>(&cache.id).await else {
@@ -349,14 +349,14 @@ impl Member {
         Ok(self.paths()?.remove_all()?)
     }
 
-    /// Ends the engine in order, and notes whether it wrote down everything.
+    /// Stops the engine cleanly, and records whether it persisted all its data.
     pub(crate) async fn end_engine(&mut self) -> Result<(), EngineError> {
         let Some(engine) = &self.engine else {
             return Ok(());
         };
         // The front stays open meanwhile: a primary waits for its replicas to catch up.
         let ended = engine.end().await;
-        // What it lacked when it started is not there now, unless it has copied it since.
+        // Data that was missing at the start is still missing, unless the engine has resynced since.
         let is_whole = engine.is_whole && (ended == ExitKind::Stopped || engine.durable.is_some());
         let has_epoch = engine.has_epoch;
         self.drop_engine();

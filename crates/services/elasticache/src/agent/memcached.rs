@@ -1,6 +1,6 @@
 //! The agent's own requests to the Memcached of a serverless cache: its memory limit, and its items as a file.
 //!
-//! The file is `HEADER`, then one quiet `ms` command for each item, with its flags and its time of expiry. The archive keeps the
+//! The file is `HEADER`, then one quiet `ms` command for each item, with its flags and its TTL deadline. The archive keeps the
 //! file's checksum. Source of the commands: Memcached's `doc/protocol.txt`.
 
 use std::io;
@@ -94,7 +94,7 @@ impl Connection {
     }
 }
 
-/// Reads `VA 5 f0 t60`: the size, the flags, and the Unix time of expiry or 0.
+/// Reads `VA 5 f0 t60`: the size, the flags, and the TTL deadline in Unix time, or 0.
 fn read_value_line(line: &str) -> Option<(usize, &str, u64)> {
     let mut words = line.strip_prefix("VA ")?.split(' ');
     let size = words.next()?.parse().ok()?;
@@ -169,7 +169,7 @@ pub(crate) async fn limit_memory(
     timeout(ANSWER_MAX, limiting).await?
 }
 
-/// Writes all items to a file. Each is as it was at some moment during the call.
+/// Writes all items to a file. Each is as it was at some point during the call.
 pub(crate) async fn save(socket: &Path, target: &Path) -> io::Result<()> {
     let mut server = Connection::open(socket).await?;
     // The crawler holds locks while its reader is slow, so all keys are listed before any value is read.

@@ -31,7 +31,7 @@ const LEVELS: [(&str, &str, &str); 6] = [
         "mem_fragmentation_ratio",
     ),
 ];
-/// Those that are the rise of one of its totals.
+/// Metrics that are the increase of one of the engine's counters.
 const RISES: [(&str, &str, &str); 12] = [
     ("ReplicationBytes", "Bytes", "total_net_repl_output_bytes"),
     ("ElastiCacheProcessingUnits", "Count", "ecpus"),
@@ -60,7 +60,7 @@ const RISES: [(&str, &str, &str); 12] = [
 ];
 const LAG_POLL: Duration = Duration::from_millis(10);
 
-/// An engine's figures at one moment.
+/// A snapshot of an engine's statistics.
 #[derive(Default)]
 struct Reading(BTreeMap<String, f64>);
 
@@ -72,7 +72,7 @@ pub(crate) struct Measured {
     last: Option<(Instant, Reading)>,
     lag: JoinSet<()>,
     own: OwnConnections,
-    /// To the primary and to this replica. They are kept, or `NewConnections` would count them.
+    /// Connections to the primary and to this replica. They are kept, or `NewConnections` would count them.
     lag_clients: Option<([SocketAddr; 2], Arc<[RedisClient; 2]>)>,
 }
 
@@ -190,7 +190,7 @@ impl Reading {
         figures
     }
 
-    /// None after a user has reset the statistics.
+    /// The increase of these counters since `before`. None after a user has reset the statistics.
     fn rise(&self, before: &Reading, fields: &str) -> Option<f64> {
         Some(self.get(fields)? - before.get(fields).unwrap_or(0.0)).filter(|rise| *rise >= 0.0)
     }

@@ -1,8 +1,8 @@
 //! Moves slots from the own engine, which leads, to the primary of another shard.
 //!
 //! Invariants
-//! - A slot is given to the other engine only when a moment ago no key was left in it here, while it was on its way: then
-//!   nobody can have put one here since. Too late a look is taken again, as another primary may have been elected meanwhile.
+//! - A slot is reassigned only if it was just found empty while migrating, so that no key can have been added since. A check that
+//!   is too old is repeated, because another primary may have been elected meanwhile.
 //! - Each step can be done again: an interrupted move begins anew with what both engines say.
 //!
 //! Source: "Live resharding" in the cluster specification of Redis's documentation; the page of CLUSTER SETSLOT. The
@@ -24,7 +24,7 @@ use crate::model::{self, Cache, SlotRange};
 const KEYED_SLOTS_MAX: usize = 32;
 /// Keys that are carried over at once: as long as that takes, neither engine serves anybody.
 const KEYS_MAX: u16 = 16;
-/// How old the look that found a slot empty may be: less than engines wait before they hold one another for gone.
+/// The maximum age of the check that found a slot empty: less than the cluster's node timeout.
 const POLL_AGE_MAX: Duration = Duration::from_millis(700);
 
 /// Slots of one step on Valkey. It waits for its replicas at each order, so many orders would not be answered in time. Version 9.1
@@ -101,14 +101,14 @@ impl Member {
         let (given, ours): (Vec<u16>, Vec<u16>) =
             slots.iter().partition(|slot| there.has_slot(**slot));
         step.from.set_slots(&given, SlotOrder::Node(to)).await?;
-        // Of slots that are on their way to it, an engine does not hear who has them since the primary that had them became a
-        // replica. It takes no keys for a slot that nobody has.
+        // An engine does not learn the new owner of slots that it is importing, once their primary has become a replica. It
+        // accepts no keys for a slot without an owner.
         let is_orphan = |slot: &u16| !seen_there.iter().any(|node| node.has_slot(*slot));
         let orphans: Vec<u16> = ours.iter().copied().filter(is_orphan).collect();
         let here = SlotOrder::Node(&own.id);
         target.client.set_slots(&orphans, here).await?;
         let (empty, keyed) = step.inspect(&ours).await?;
-        // First those with keys: one that was half over when its primary died serves nobody until it is done.
+        // Slots with keys go first: one that was half migrated when its primary died is unavailable until it is done.
         for slot in keyed.into_iter().take(KEYED_SLOTS_MAX) {
             step.carry_over(slot).await?;
         }
@@ -132,7 +132,7 @@ impl Member {
         let Some(own) = nodes.iter().find(|node| node.myself) else {
             return Ok(());
         };
-        // A host that has just started sees records of the past: the slots may have gone elsewhere since.
+        // A host that has just started has a stale view: the slots may have gone elsewhere since.
         if !self.has_newest_topology(cache).await? {
             return Ok(());
         }
@@ -179,7 +179,7 @@ impl Move<'_> {
         self.give(&empty, polled).await
     }
 
-    /// Carries a slot's keys over, and gives the slot to the other engine.
+    /// Migrates a slot's keys, and assigns the slot to the target engine.
     async fn carry_over(&self, slot: u16) -> Result<(), StepError> {
         self.open(&[slot]).await?;
         loop {
@@ -203,7 +203,7 @@ impl Move<'_> {
         Ok((numbers(empty), numbers(keyed)))
     }
 
-    /// From now on nobody can put a key here that is not here already.
+    /// Marks the slots as migrating, so that no new key can be created here.
     async fn open(&self, slots: &[u16]) -> Result<(), StepError> {
         let importing = SlotOrder::Importing(self.from_id);
         let migrating = SlotOrder::Migrating(self.to_id);
@@ -211,7 +211,7 @@ impl Move<'_> {
         Ok(self.from.set_slots(slots, migrating).await?)
     }
 
-    /// Gives open slots that were empty when they were looked at.
+    /// Assigns to the target the migrating slots that were found empty at `polled`.
     async fn give(&self, slots: &[u16], polled: Instant) -> Result<(), StepError> {
         if polled.elapsed() > POLL_AGE_MAX {
             return Err(StepError::Host(format!(

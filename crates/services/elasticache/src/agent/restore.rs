@@ -1,6 +1,6 @@
-//! Lays a snapshot's data down for the first start of a new cache's first members.
+//! Installs a snapshot's data for the first start of a new cache's first members.
 //!
-//! Invariant: data is laid down only for a member that has never run, so nothing that a client wrote is replaced.
+//! Invariant: data is installed only for a member that has never run, so nothing that a client wrote is replaced.
 
 use std::fs;
 use std::io;

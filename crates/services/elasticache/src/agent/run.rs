@@ -13,7 +13,7 @@ use crate::agent::member::Member;
 use crate::agent::sentinel::run_sentinels;
 use crate::model::Cache;
 
-/// Drives this node's members, and its Sentinels, until `stop`, then stops the engines in order.
+/// Drives this node's members, and its Sentinels, until `stop`, then stops the engines cleanly.
 pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
     if let Err(e) = host.account.make_private_dir(&host.config.folder) {
         tracing::error!(error = %e, "the folder for members cannot be created");

@@ -1,4 +1,4 @@
-//! Tells a primary that is gone from one that is busy.
+//! Distinguishes a primary that is gone from one that is busy.
 //!
 //! An engine has one thread for commands. A long script, a large `DEL` or a fork silences it as a crash does, but it then
 //! acknowledges writes that a failover would lose. Its port and its node still answer, and those of a dead engine do not.
@@ -23,7 +23,8 @@ const IS_WITHDRAWN: &str = "caches.is-withdrawn";
 /// How long a node may take to answer for its silent engine.
 const NODE_WAIT: Duration = Duration::from_secs(2);
 
-/// The same for a node that failed a health check within `SUSPECT_FOR`. A flapping link is back before `NODE_WAIT` and an election are over.
+/// The reply timeout for a node that failed a health check within `SUSPECT_FOR`. A flapping link is back before `NODE_WAIT` and
+/// an election are over.
 const SUSPECT_WAIT: Duration = Duration::from_millis(500);
 const SUSPECT_FOR: Duration = Duration::from_secs(8);
 /// How long another replica, or the catalog, may take to answer.

@@ -1,8 +1,7 @@
 //! Takes a shard's snapshot: the server saves, and its file goes to the archive.
 //!
 //! Invariants
-//! - What is stored is a file that was whole before, and that nobody changes: a hard link. A later save puts another file in
-//!   the place of the first.
+//! - The stored file is complete and immutable: it is a hard link, and a later save replaces the original name with a new file.
 //! - It was begun after the order: it is another file than the one that was there.
 //! - The same process, in the role of the record, had everything before the save and after it: a replica that has just
 //!   started anew is empty until it has copied its primary, and would save that.
@@ -69,7 +68,7 @@ pub(crate) struct Taking {
 }
 
 impl Member {
-    /// Takes the snapshot that the catalog wants from this member, a step at each look.
+    /// Takes the snapshot that the catalog wants from this member, a step at each poll.
     pub(crate) async fn take_snapshot(
         &mut self,
         cache: &Stored<Cache>,
@@ -225,7 +224,7 @@ struct Server {
     /// Whether it is the primary, by the record.
     leads: bool,
     rdb: PathBuf,
-    /// The second name of what it saved.
+    /// The hard link to its saved file.
     link: PathBuf,
 }
 
@@ -247,7 +246,7 @@ impl Server {
         Ok(stored?)
     }
 
-    /// Whether what the server has is what the shard has.
+    /// Whether the server has the shard's current data.
     fn is_fit(&self, info: &ServerInfo) -> bool {
         let whole = match &info.replica {
             Some(replica) => !self.leads && replica.linked && !replica.copying,
@@ -256,7 +255,7 @@ impl Server {
         whole && !info.loading
     }
 
-    /// Has the server save, and returns once a file that it began after that has its second name.
+    /// Makes the server save, and returns once a file begun after that command is hard-linked.
     async fn save(&self) -> Result<(), TakeError> {
         if let Some(socket) = &self.memcached {
             return memcached::save(socket, &self.link)
@@ -282,7 +281,7 @@ impl Server {
             tokio::time::sleep(POLL_EVERY).await;
         }
         pin(&self.rdb, &self.link)?;
-        // A process that came in between may have put down less.
+        // A process that restarted meanwhile may have saved less data.
         let info = self.client.info().await?;
         if info.run_id != run_id {
             return Err(TakeError::StartedAnew);
@@ -302,7 +301,7 @@ impl Server {
             }
             if self.is_fit(&info) && !info.saving {
                 let before = identity(&self.rdb)?;
-                // On the connection of the last question: to the same process, or to none.
+                // Use the connection of the last query, so that the command reaches the same process or fails.
                 match self.client.background_save().await {
                     Ok(()) => return Ok((info.run_id, before)),
                     Err(e) if e.to_string().contains("in progress") => {}
@@ -317,7 +316,7 @@ impl Server {
 /// Inode and time of a file.
 type Identity = (u64, i64, i64);
 
-/// What tells a file from the one that takes its place: a server writes another file and renames it.
+/// Distinguishes an RDB file from its replacement: a server writes a new file and renames it.
 fn identity(rdb: &Path) -> Result<Option<Identity>, TakeError> {
     match fs::symlink_metadata(rdb) {
         Ok(found) => Ok(Some((found.ino(), found.mtime(), found.mtime_nsec()))),
@@ -326,7 +325,7 @@ fn identity(rdb: &Path) -> Result<Option<Identity>, TakeError> {
     }
 }
 
-/// Gives the file a second name, in a folder that the server does not use.
+/// Hard-links the file into a folder that the server does not use.
 fn pin(rdb: &Path, link: &Path) -> Result<(), TakeError> {
     remove(link)?;
     let doing = "keep the server's data for a snapshot";

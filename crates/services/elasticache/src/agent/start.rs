@@ -1,4 +1,4 @@
-//! A member's engine, started on its folder with what the record says of the moment.
+//! Starts a member's engine on its folder, with the record's current settings.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -92,7 +92,7 @@ impl Member {
             Err(error) => Err(error),
         };
         if started.is_err() {
-            // It has served nobody: what lies here is what lay here.
+            // The engine served no client, so its data is unchanged.
             self.note_end(is_whole, has_epoch)?;
         }
         match started {
@@ -185,7 +185,7 @@ impl Member {
                     given.retain(|directive| directive.name != *parameter);
                     refused.insert(format!("parameter {parameter}"), why.clone());
                 }
-                // It does not say which one it means.
+                // The engine does not say which parameter it rejects.
                 StepError::Engine(EngineError::ExitedEarly { .. })
                     if cache.kind == CacheKind::Memcached =>
                 {

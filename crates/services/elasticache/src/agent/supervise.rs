@@ -1,4 +1,4 @@
-//! A member whose engine runs as it should: settings, accounts and the record are kept up, and what is seen is told.
+//! Supervision of a healthy member: reconciles its settings, accounts and record, and reports its status.
 
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -16,7 +16,7 @@ use crate::model::{
 };
 
 impl Member {
-    /// Looks after an engine that runs as it should: settings, accounts, the record, the report.
+    /// Supervises a healthy engine: its settings, accounts, record and report.
     pub(crate) async fn supervise(
         &mut self,
         cache: &Stored<Cache>,
@@ -108,7 +108,7 @@ impl Member {
         Ok(())
     }
 
-    /// Sends what is seen of the member with the next renewal; at once when it cannot wait.
+    /// Sends the member's report with the next lease renewal, or at once if it is urgent.
     pub(crate) fn tell(&mut self, shard: &Shard, state: EngineState, detail: Option<String>) {
         let info = self.engine.as_ref().and_then(|engine| engine.info.as_ref());
         let report = MemberReport {

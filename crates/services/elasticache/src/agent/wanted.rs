@@ -11,7 +11,7 @@ use crate::model::{Auth, Cache, EngineVersion, ParameterGroup, TokenHash, User, 
 use crate::offerings::{Directive, effective_parameters, find_node_type};
 use crate::offerings::{blocked_commands, parameters_without_effect, serverless_parameters};
 
-/// The rights of the user `default` where no others are set.
+/// The permissions of the user `default` where no others are set.
 const EVERYTHING: &str = "~* &* +@all";
 
 /// The settings of a cache's parameter group.

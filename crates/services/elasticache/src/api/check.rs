@@ -73,7 +73,7 @@ pub(crate) fn number(
     })
 }
 
-/// A member that is one of these words.
+/// Reads a request parameter that must be one of these values.
 pub(crate) fn word<'a>(params: &Params<'a>, name: &str, words: &[&str]) -> Result<Option<&'a str>> {
     match params.text(name) {
         Some(given) if !words.contains(&given) => invalid(format!(

@@ -98,7 +98,7 @@ impl Context<'_> {
         )?)
     }
 
-    /// The request, for tables of members.
+    /// The request, for the tables of request parameters.
     pub(crate) fn request(&self) -> Request<'_> {
         Request {
             action: self.action,

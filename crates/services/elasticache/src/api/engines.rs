@@ -29,7 +29,7 @@ pub(crate) struct Engines {
     versions: BTreeMap<VersionKey, (String, BTreeSet<ZoneName>)>,
     zones_reported: BTreeSet<ZoneName>,
     sentinel_zones: BTreeSet<ZoneName>,
-    /// Whether no host has a program that does not know how.
+    /// Whether every host's release can hide CONFIG.
     all_hide_config: bool,
     all_have_fronts: bool,
     /// The memory of each host, where it reports that.
@@ -123,7 +123,7 @@ impl Engines {
         self.families().into_iter().flat_map(of).flatten().collect()
     }
 
-    /// The version that a request means: the newest of all, or the newest of those that it begins.
+    /// The version that a request means: the newest of all, or the newest of those with the requested prefix.
     pub(crate) fn resolve(
         &self,
         context: &Context<'_>,

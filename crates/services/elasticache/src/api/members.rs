@@ -1,4 +1,4 @@
-//! The members of ElastiCache's requests: a table for each kind of resource. `quorate_wire::members` explains the rows.
+//! ElastiCache's request parameters: a table for each kind of resource. `quorate_wire::members` explains the rows.
 
 use quorate_wire::holder;
 use quorate_wire::members::{

@@ -1,4 +1,4 @@
-//! The rights that each action needs.
+//! The permissions that each action needs.
 
 use quorate_base::Arn;
 use quorate_control::{CatalogError, View};
@@ -17,7 +17,7 @@ use crate::model::{Cache, ParameterGroup, Snapshot, SubnetGroup, Tag, User, User
 /// A user group has up to 100 users.
 const RESOURCES_MAX: usize = 101;
 
-/// Condition keys, and the members that give their values.
+/// Condition keys, and the request parameters that give their values.
 const KEYS: &[(ConditionKey, &str)] = &[
     (key::CacheNodeType, m::CacheNodeType),
     (key::CacheParameterGroupName, m::CacheParameterGroupName),

@@ -7,7 +7,7 @@ use quorate_base::{RegionName, WindowHour, ZoneName};
 use quorate_control::{Catalog, EndpointHost, EndpointPorts};
 use quorate_wire::subnets::SubnetSource;
 
-/// What the API needs of one region.
+/// The API's dependencies in one region.
 pub struct ElastiCacheRegion {
     /// The region's name.
     pub name: RegionName,
@@ -25,7 +25,7 @@ pub struct ElastiCacheRegion {
     pub subnets: Option<Arc<dyn SubnetSource>>,
     /// Whether the nearest version of an engine stands in for one that no host has.
     pub nearest_versions: bool,
-    /// Who hands out endpoint ports.
+    /// The allocator of endpoint ports.
     pub ports: Arc<dyn EndpointPorts>,
     /// Whether clients reach the nodes' own addresses, which cluster mode needs.
     pub cluster_mode: bool,

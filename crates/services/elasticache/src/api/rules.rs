@@ -1,4 +1,4 @@
-//! The members that name each action's resources. Source: the Service Authorization Reference for ElastiCache.
+//! The request parameters that name each action's resources. Source: the Service Authorization Reference for ElastiCache.
 
 use quorate_wire::query_rules::Rule;
 
@@ -50,7 +50,7 @@ impl Kind {
     }
 }
 
-/// How an action uses the resource in one member. An ARN there brings its own kind.
+/// How an action uses the resource in one request parameter. An ARN there brings its own kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Use {
     Plain(Kind),

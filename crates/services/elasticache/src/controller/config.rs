@@ -1,8 +1,8 @@
-//! What the controller of ElastiCache goes by.
+//! The configuration of ElastiCache's controller.
 
 use std::net::IpAddr;
 
-/// What the controller goes by.
+/// The controller's configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControllerConfig {
     /// How long a member's node may stay away before the member is placed anew.

@@ -1,4 +1,4 @@
-//! Keeps a cache's endpoint records at what its members are.
+//! Reconciles a cache's endpoint records with its members.
 
 use quorate_control::{Plan, Stored, Txn};
 

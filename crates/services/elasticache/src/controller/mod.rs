@@ -1,7 +1,7 @@
 //! The controller: on the catalog's leader it takes the decisions about caches that are nobody else's.
 //!
-//! Places members, carries changes out step by step, keeps endpoints and statuses. Who leads a shard is Sentinel's to say, or
-//! the cluster's; only where a cluster has too few primaries for a vote, or no Sentinel knows a replica, is it the controller's.
+//! Places members, carries changes out step by step, keeps endpoints and statuses. Sentinel or the cluster elects a shard's
+//! primary. The controller chooses it where a cluster has too few primaries for a vote, or no Sentinel knows a replica.
 
 mod cluster;
 mod config;

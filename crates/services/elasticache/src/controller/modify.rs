@@ -69,7 +69,7 @@ pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
     Some(change(world, stored, &record, &[], &what))
 }
 
-/// Takes what waits into force, when its time has come.
+/// Applies pending changes when they are due.
 pub(crate) fn plan_modification(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
     if cache.pending.is_empty() {

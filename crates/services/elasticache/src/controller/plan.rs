@@ -1,4 +1,4 @@
-//! What the controller does about one cache: the first change that is due.
+//! Plans the next change that is due to one cache.
 
 use quorate_base::ZoneName;
 use quorate_control::{Endpoint, Plan, Stored, Txn};
@@ -56,7 +56,7 @@ pub(crate) fn plan_key_lock(
     Some(change(world, stored, &record, &[&message], &message))
 }
 
-/// Replaces the record and tells events.
+/// Replaces the record and emits events.
 pub(crate) fn change(
     world: &World,
     stored: &Stored<Cache>,

@@ -1,4 +1,4 @@
-//! The decisions about caches that are due at one moment.
+//! One round of the controller: plans all cache changes that are due.
 
 use std::time::Duration;
 
@@ -10,14 +10,14 @@ use crate::controller::plan::{plan_cache, plan_key_lock};
 use crate::controller::world::World;
 use crate::model::Cache;
 
-/// Longest time between two looks while there are caches, and while there is none.
+/// The longest polling intervals with and without caches.
 const POLL_EVERY: Duration = Duration::from_millis(250);
 const IDLE_POLL_EVERY: Duration = Duration::from_secs(5);
 
 /// Decides about caches.
 pub struct CacheController {
     config: ControllerConfig,
-    /// Whether there was nothing to decide about at the last look.
+    /// Whether there was nothing to decide about at the last poll.
     idle: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Has snapshots taken: on request, each day, and of a cache that goes; and lets go of the one that a cache began with.
+//! Schedules manual, daily and final snapshots, and releases the snapshot that a cache was restored from.
 
 use std::collections::BTreeMap;
 
@@ -59,7 +59,7 @@ pub(crate) fn plan_snapshot(
     }
 }
 
-/// AWS's sentence.
+/// AWS's event message for a snapshot's outcome.
 fn outcome(stored: &Stored<Cache>, name: &str, outcome: &str) -> String {
     let what = match stored.record.kind {
         _ if stored.record.settings.is_serverless() => "serverless cache",
@@ -89,8 +89,8 @@ fn end(
     }
 }
 
-/// The cache once its snapshot is taken, or cannot be. One that was to go after a last snapshot stays when there is none:
-/// its data would be lost.
+/// The cache once its snapshot is taken, or cannot be. A cache is not deleted if its final snapshot failed: its data would be
+/// lost.
 fn ended(cache: &Cache, taken: bool) -> Cache {
     let mut cache = cache.clone();
     match (&cache.desired, taken) {

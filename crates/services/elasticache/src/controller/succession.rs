@@ -40,8 +40,9 @@ pub(crate) fn plan_succession(world: &World, stored: &Stored<Cache>) -> Option<P
     Some(change(world, stored, &record, &[&message], &what))
 }
 
-/// Begins a `TestFailover`: the primary hands over as before a restart. While a Sentinel is away it cannot let go, and the
-/// primary restarts instead: it stops once its replicas have everything, and the Sentinels elect one of them.
+/// Begins a `TestFailover`: the primary hands over as before a restart. While a Sentinel is away it cannot confirm that it has
+/// stopped monitoring, and the primary restarts instead: it stops once its replicas have everything, and the Sentinels elect one
+/// of them.
 pub(crate) fn plan_test_failover(
     world: &World,
     stored: &Stored<Cache>,

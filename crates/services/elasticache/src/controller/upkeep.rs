@@ -1,7 +1,7 @@
-//! Keeps the archive at what the snapshots' records say: copies, removes, lets old ones expire. Runs with the controller,
-//! beside it, as moving bytes takes time.
+//! Reconciles the archive with the snapshots' records: copies, removes and expires them. It is slow, so it runs beside the
+//! controller.
 //!
-//! Each piece of work starts anew from the record and may be done twice: objects have names that are used once.
+//! Each task starts from the record and is idempotent: object names are never reused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -32,7 +32,7 @@ enum UpkeepError {
     NoSource(String),
 }
 
-/// Looks after the snapshots whenever this node's voter leads the catalog; until the future is dropped.
+/// Reconciles the snapshots whenever this node's voter leads the catalog; until the future is dropped.
 pub async fn run_snapshot_upkeep(replica: Arc<Replica>, archive: Option<Archive>) {
     let mut maintenance = Maintenance {
         replica,
@@ -94,7 +94,7 @@ impl Maintenance {
                     tracing::info!(snapshot = %snapshot.id, ?upkeep, "done");
                     self.failures.remove(&snapshot.id);
                 }
-                // Somebody else wrote first: the next look sees it.
+                // A concurrent write won; the next poll sees it.
                 Err(UpkeepError::Catalog(CatalogError::Conflict { .. })) => {}
                 Err(e) => {
                     self.note_failure(sessions.term, snapshot, upkeep, &e)
@@ -172,7 +172,7 @@ impl Maintenance {
         Ok(())
     }
 
-    /// Returns the sentence of an event. A failure is final: most are a missing bucket or missing rights.
+    /// Exports a snapshot, and returns the event message. A failure is final: most are a missing bucket or missing permissions.
     async fn export(&self, snapshot: &Stored<Snapshot>) -> String {
         let name = &snapshot.id;
         let bucket = snapshot.record.export_to.as_deref().unwrap_or_default();

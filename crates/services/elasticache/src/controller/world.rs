@@ -1,4 +1,4 @@
-//! One look at everything that a decision may hang on.
+//! A snapshot of all inputs to decisions about caches.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::model::{
     Snapshot, WATCH_KEY, WatchReport, Watched,
 };
 
-/// The catalog and the sessions at one moment.
+/// A snapshot of the catalog and the sessions.
 pub(crate) struct World {
     pub(crate) now: UnixMillis,
     pub(crate) config: ControllerConfig,
@@ -49,7 +49,7 @@ impl World {
         })
     }
 
-    /// What a member's agent reports of it, while its node is alive.
+    /// A member's latest report, while its node is alive.
     pub(crate) fn report(
         &self,
         cache: &Cache,
@@ -63,7 +63,7 @@ impl World {
         report.filter(|_| self.roster.is_alive(node))
     }
 
-    /// What is reported of a shard's members, of those whose node is alive.
+    /// The reports of a shard's members on live nodes.
     pub(crate) fn reports(&self, cache: &Cache, number: ShardNumber) -> Reports {
         let shard = cache.topology.shards.get(&number);
         let members = shard.into_iter().flat_map(|shard| &shard.members);
@@ -119,7 +119,7 @@ impl World {
         self.sentinels.iter().all(answers)
     }
 
-    /// What is known of a cache's members.
+    /// The observed state of each of a cache's members.
     pub(crate) fn sights(&self, cache: &Cache) -> Sights {
         let mut sights = Sights::new();
         for (number, shard) in &cache.topology.shards {
@@ -140,7 +140,7 @@ impl World {
         sights
     }
 
-    /// What the Sentinels of live nodes say of a cache.
+    /// The reports on a cache from the Sentinels of live nodes.
     pub(crate) fn watched(&self, cache: &str) -> Vec<Watched> {
         let alive = self.roster.alive().into_iter();
         alive

@@ -1,5 +1,4 @@
-//! What the agent of a member does next in a cache with cluster mode, on what the record says against what its own engine
-//! sees.
+//! Decides the next step of a member in cluster mode, by comparing the record with its engine's view of the cluster.
 //!
 //! Invariants
 //! - Slots are taken only when every member of the record is known here, and has had the time to say what it has, and
@@ -21,10 +20,10 @@ use crate::model::{Member, MemberNumber, MemberState, Shard, ShardNumber, SlotRa
 pub const ELECTION_WAIT_MS: u64 = 30_000;
 /// How long all members must be known before slots that nobody seems to have are taken: longer than two rounds of the bus.
 pub const KNOWN_MS_MIN: u64 = 3_000;
-/// Most slots that are moved between two looks.
+/// Most slots that are moved per poll.
 const MOVES_MAX: usize = 256;
-/// Between the port of an engine and that of its bus: engines of clusters listen from 20000 to 27000, so their buses stay
-/// below the ports of nodes and of outgoing connections.
+/// The offset between the port of an engine and that of its bus: engines of clusters listen from 20000 to 27000, so their buses
+/// stay below the ports of nodes and of outgoing connections.
 const BUS_BELOW: u16 = 10_000;
 
 /// Where the bus of an engine that listens on `port` is.
@@ -33,7 +32,7 @@ pub fn bus_port(port: u16) -> u16 {
     port.saturating_sub(BUS_BELOW)
 }
 
-/// What a step is decided on.
+/// The inputs for deciding a cluster member's next step.
 #[derive(Debug, Clone, Copy)]
 pub struct ClusterFacts<'a> {
     /// The record's shards.
@@ -50,7 +49,7 @@ pub struct ClusterFacts<'a> {
     pub is_whole: bool,
     /// How long the engine has known all members.
     pub known_ms: u64,
-    /// Whether the engine was told to lead a moment ago.
+    /// Whether the engine has just been sent a promotion command.
     pub promoting: bool,
     /// Whether the port of the primary that it follows is closed.
     pub primary_dead: bool,
@@ -58,7 +57,7 @@ pub struct ClusterFacts<'a> {
     pub test_failover: bool,
 }
 
-/// What is next.
+/// A cluster member's next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClusterStep {
     /// The engine was elected: write that it leads, at this epoch of the cluster.
@@ -75,26 +74,26 @@ pub enum ClusterStep {
     AddSlots(Vec<SlotRange>),
     /// Take these slots, which every other shard has given away, whoever seems to have them.
     TakeGiven(Vec<SlotRange>),
-    /// Come to lead without a vote.
+    /// Become primary without a vote.
     TakeOver,
-    /// Come to lead without loss.
+    /// Become primary by a lossless failover.
     FailOver,
-    /// Take the user's order out of the record, then come to lead.
+    /// Take the user's order out of the record, then become primary.
     TestFailover,
     /// Move these slots, in this order, to the node there.
     Move {
         /// The slots.
         slots: Vec<u16>,
-        /// Who is to have them.
+        /// The target node.
         to: ClusterNodeId,
-        /// Where that one listens.
+        /// The target node's address.
         address: SocketAddr,
     },
     /// Every slot is where it should be: write that down.
     NoteSlots(Vec<SlotRange>),
 }
 
-/// What is next for a member whose engine runs.
+/// Decides the next step for a member whose engine runs.
 #[must_use]
 pub fn decide_cluster(facts: &ClusterFacts<'_>) -> Option<ClusterStep> {
     let sight = Picture::new(facts)?;
@@ -131,7 +130,7 @@ pub fn is_formed(facts: &ClusterFacts<'_>) -> bool {
     has_its_role(facts) && covered == usize::from(SLOTS)
 }
 
-/// Whether the engine of a replica holds its primary for gone.
+/// Whether the engine of a replica considers its primary down.
 #[must_use]
 pub fn is_primary_lost(nodes: &[ClusterNode]) -> bool {
     let own = nodes.iter().find(|node| node.myself);
@@ -149,16 +148,16 @@ pub fn knows_all(topology: &Topology, nodes: &[ClusterNode]) -> bool {
     members.all(|at| nodes.iter().any(|n| n.address == Some(at) && !n.handshake))
 }
 
-/// Who leads in place of a stopped engine that would come up leading, if the record has that from an election since. One without
-/// slots has nobody to lead.
+/// The recorded successor of a stopped engine that would start as primary, if there was a later election or that engine has no
+/// slots.
 #[must_use]
 pub fn successor_of(shard: &Shard, own: MemberNumber, lead: ClusterLead) -> Option<MemberNumber> {
     let successor = shard.primary.filter(|primary| *primary != own);
     successor.filter(|_| lead.epoch < shard.elected || !lead.has_slots)
 }
 
-/// What a stopped engine waits for before it starts, if for anything. `leads`: it would come up as a primary, whatever the
-/// record says: it may have taken over a moment before it ended. Lacking something, it would win over who has everything.
+/// The condition, if any, that a stopped engine waits for before it starts. `leads`: it would start as primary whatever the
+/// record says, as it may have taken over just before it exited. With incomplete data, it would then override a complete copy.
 #[must_use]
 pub fn wait_to_start(
     shard: &Shard,
@@ -298,7 +297,7 @@ impl<'a> Picture<'a> {
         if self.own.follows.as_ref() == Some(&leader.id) || leader.slots.is_empty() {
             return None;
         }
-        // Redis turns replicas by itself after an election: what it has not turned follows somebody who leads no more.
+        // Redis repoints replicas itself after an election. One that it has missed follows a node that is no longer primary.
         let mut nodes = self.facts.nodes.iter();
         let followed = nodes.find(|node| self.own.follows.as_ref() == Some(&node.id));
         let idle = followed.is_none_or(|node| node.slots.is_empty());
@@ -334,7 +333,7 @@ impl<'a> Picture<'a> {
 
     fn lead(&self) -> Option<ClusterStep> {
         if !self.own.leads {
-            // It was replaced, and who replaced it may be gone before the record heard of it.
+            // It was replaced, and its successor may be gone before the record heard of it.
             return self.take_over();
         }
         self.claim().or_else(|| self.reshard())
@@ -350,8 +349,8 @@ impl<'a> Picture<'a> {
         (!free.is_empty()).then_some(ClusterStep::AddSlots(free))
     }
 
-    /// A slot may come to nobody: its new primary died before its replica heard that it had the slot, or took an older claim
-    /// for a newer one.
+    /// A slot may end up without an owner: its new primary died before its replica heard that it had the slot, or took an older
+    /// claim for a newer one.
     fn take_given(&self, lacks: &[SlotRange]) -> Option<ClusterStep> {
         let shards = self.facts.topology.shards.iter();
         let others = shards.filter(|(number, _)| **number != self.facts.own.0);
@@ -374,7 +373,7 @@ impl<'a> Picture<'a> {
 
     /// Moves the next of these slots that go to one shard.
     fn give(&self, spare: &[SlotRange]) -> Option<ClusterStep> {
-        // A slot that is half over goes first: its keys are in two places.
+        // A slot that is half migrated goes first: its keys are in two places.
         let open = self.own.migrating.iter().map(|(slot, _)| *slot);
         let open: BTreeSet<u16> = open.filter(|slot| covers(spare, *slot)).collect();
         let closed = spare.iter().flat_map(|range| range.first..=range.last);

@@ -1,4 +1,4 @@
-//! When snapshots are taken by themselves, and when they go.
+//! The schedule and retention of automated snapshots.
 
 use quorate_base::{UnixMillis, daily_window_began};
 
@@ -37,7 +37,7 @@ pub fn decide_daily(
     ))
 }
 
-/// What is to be done about a snapshot that no member is at.
+/// The maintenance action for a snapshot that no member is taking.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Upkeep {
     /// Nothing.
@@ -69,8 +69,8 @@ pub fn is_last_backup<'a>(
         && !all.any(|other| is_backup(other) && other.created_at > snapshot.created_at)
 }
 
-/// What is to be done about a snapshot. `own` is its cache, if that is there; `is_needed` says whether somebody reads it, or
-/// whether it is the last backup of a cache that exists: that outlives its retention until a newer one is there.
+/// Decides the maintenance action for a snapshot. `own` is its cache, if that is there; `is_needed` says whether somebody reads
+/// it, or whether it is the last backup of a cache that exists: that outlives its retention until a newer one is there.
 ///
 /// Automated snapshots go with their cache, as in AWS ("Deleting a backup" in the user guide). Without a retention none are
 /// taken, and those that are there stay.

@@ -1,8 +1,8 @@
 //! Where the endpoints of a cache lead.
 //!
 //! Invariants
-//! - The primary endpoint and the endpoints of members follow from the record alone: a node that was not heard of for a
-//!   moment loses no connection.
+//! - The primary endpoint and the endpoints of members follow from the record alone: a node that is briefly silent loses no
+//!   connection.
 //! - Only the primary endpoint goes by the shard's epoch: a failover cuts no reader that stays with a replica.
 
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ use crate::model::{
     ShardNumber,
 };
 
-/// What is known of a member's engine at this moment.
+/// The currently observed state of a member's engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sight {
     /// Its node has no session.
@@ -32,11 +32,11 @@ pub enum Sight {
     },
 }
 
-/// What is known of a cache's members. Of a member that is not in it nothing is known: what was said of it stays.
+/// The observed states of a cache's members. A missing member's state is unknown, and earlier decisions about it stay.
 pub type Sights = BTreeMap<(ShardNumber, MemberNumber), Sight>;
 
 impl Sight {
-    /// What a report says.
+    /// The state that a member's report indicates.
     #[must_use]
     pub fn of(report: &MemberReport) -> Sight {
         match report.engine {
@@ -249,8 +249,8 @@ fn readers(cache: &Cache, sights: &Sights, present: Option<&Endpoint>) -> Vec<So
     targets
 }
 
-/// What clients of a Memcached cluster are told: all nodes that have served and are not on their way out, whether they
-/// answer or not, so that the loss of a node moves no keys.
+/// A Memcached cluster's auto discovery list: all nodes that have served and are not being removed, whether they answer or not,
+/// so that the loss of a node moves no keys.
 fn configuration(
     cache: &Cache,
     present: Option<&Endpoint>,

@@ -1,9 +1,10 @@
-//! What a member's agent does next.
+//! Decides the next step of a member's agent.
 //!
 //! Invariants
-//! - A running member's role is changed against Sentinel's word never: only when the record and the Sentinel of this zone
-//!   name the same other primary, or nobody watches, or its primary is dead and the record names a successor. A Sentinel names the primary that it elects only once it has seen it
-//!   lead: until then a role that somebody else has just changed is left alone.
+//! - A running member's role never changes against Sentinel's view. It changes only when the record and the Sentinel of this zone
+//!   name the same other primary, or nobody watches, or its primary is dead and the record names a successor. A Sentinel names
+//!   the primary that it elects only once it has seen it lead: until then a role that somebody else has just changed is left
+//!   alone.
 //! - A recorded primary that may lack what it acknowledged, while others hold it, does not start before an election had its
 //!   time: replicas would copy what it lacks. Nor does one that lacks nothing, while Sentinels could elect another: it would
 //!   take writes beside that one, and lose them.
@@ -19,14 +20,14 @@ const FOLLOWED_MIN_MS: u64 = 3_000;
 /// than a Sentinel waits for the replica that it promotes.
 pub const CONTRADICTION_MAX_MS: u64 = 5_000;
 
-/// What a step is decided on.
+/// The inputs for deciding a member's next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberFacts {
-    /// Whether it is on its way out.
+    /// Whether it is being removed.
     pub leaving: bool,
-    /// Whether what lies on disk is of an earlier life of the member.
+    /// Whether the data on disk belongs to an earlier incarnation of the member.
     pub outdated: bool,
-    /// Whether it follows nobody by its nature: Memcached.
+    /// Whether its engine has no replication, like Memcached.
     pub alone: bool,
     /// Whether the record names it as primary.
     pub is_primary: bool,
@@ -42,14 +43,14 @@ pub struct MemberFacts {
     pub sentinel: Option<SocketAddr>,
     /// Whether the port of the primary that its engine follows is closed.
     pub primary_dead: bool,
-    /// Whether it may lack writes that it acknowledged: it has served, its engine did not end in order, and it has not
+    /// Whether it may lack writes that it acknowledged: it has served, its engine did not shut down cleanly, and it has not
     /// copied a primary since.
     pub may_lack: bool,
     /// Of a watched primary that is down and lacks nothing: whether Sentinels know a replica that they could promote meanwhile.
     pub replaceable: bool,
     /// With cluster mode: what it waits for before it starts, if for anything (`decide::cluster`).
     pub cluster_waits: Option<&'static str>,
-    /// How long its engine has been down, or the agent has looked without one.
+    /// How long its engine has been down, or the agent has been polling without one.
     pub down_ms: u64,
     /// How long its running engine has contradicted the record.
     pub contradicts_ms: u64,
@@ -65,7 +66,7 @@ pub struct MemberFacts {
     pub engine: EngineFacts,
 }
 
-/// What the engine does.
+/// The engine's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EngineFacts {
     /// No process.
@@ -74,12 +75,12 @@ pub enum EngineFacts {
     Runs {
         /// `restarts` at its start.
         started: u32,
-        /// Whom it follows; none when it leads.
+        /// The primary that it replicates from; none if it is the primary.
         follows: Option<SocketAddr>,
     },
 }
 
-/// What is next.
+/// A member's next step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemberStep {
     /// End the engine, remove everything, leave the record.
@@ -92,13 +93,13 @@ pub enum MemberStep {
     Stop,
     /// Follow this primary, or lead.
     Replicate(Option<SocketAddr>),
-    /// Look after it.
+    /// Supervise the running engine.
     Supervise,
     /// Something has to happen elsewhere.
     Wait(&'static str),
 }
 
-/// What is next for a member.
+/// Decides a member's next step.
 #[must_use]
 pub fn decide_member(facts: &MemberFacts) -> MemberStep {
     if facts.leaving {

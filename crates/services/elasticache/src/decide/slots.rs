@@ -22,7 +22,7 @@ pub fn decide_slots(
     if staying.is_empty() {
         return shards.clone();
     }
-    // Who has most keeps the odd one.
+    // The shards with the most slots keep the remainder.
     staying.sort_by_key(|number| (Reverse(has[number].len()), *number));
     let even = total / staying.len();
     let odd = total % staying.len();

@@ -11,17 +11,17 @@ use crate::model::{Cache, MemberNumber, Shard, ShardNumber, Snapshot, Taker};
 
 /// Attempts at one shard.
 pub const ATTEMPTS_MAX: u32 = 4;
-/// Pause after an attempt that failed, for each attempt that there was.
+/// The linear backoff after a failure, per attempt made.
 pub const RETRY_AFTER_MS: u64 = 1_000;
 /// How long a member is waited for that could take the snapshot.
 pub const MEMBER_WAIT_MS: u64 = 600_000;
 
-/// What is next for a snapshot that is being taken.
+/// The next step of a snapshot in progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Taking {
-    /// Members are at it, or are waited for.
+    /// Members are taking it, or none is ready yet.
     Wait,
-    /// This is to be noted: somebody takes it, or somebody who took it is gone.
+    /// Record that a member takes this shard's snapshot, or that the member taking it is gone.
     Note(ShardNumber, Taker),
     /// All shards are in the archive.
     Complete,
@@ -29,7 +29,7 @@ pub enum Taking {
     Fail(String),
 }
 
-/// What is next for a snapshot that is being taken; `asked` is the member that the order names.
+/// Decides the next step of a snapshot in progress; `asked` is the member that the order names.
 #[must_use]
 pub fn decide_taking(
     cache: &Cache,

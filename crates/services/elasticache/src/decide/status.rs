@@ -1,4 +1,4 @@
-//! Which status follows, and what the event says.
+//! Status transitions of caches, and their events.
 
 use crate::decide::endpoints::{Sight, Sights};
 use crate::model::{
@@ -6,10 +6,10 @@ use crate::model::{
     Transit, Watched,
 };
 
-/// A primary is held for gone, and another elected, by two Sentinels at least.
+/// At least two Sentinels must agree that a primary is down, and elect another.
 const SENTINELS_MIN: usize = 2;
 
-/// A status that follows, with the event that tells it.
+/// A status transition and its event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StatusMove {
     /// The status.
@@ -18,8 +18,8 @@ pub struct StatusMove {
     pub message: Option<&'static str>,
 }
 
-/// The members that are not what the topology says, or do not run with the settings of the moment. A member on a node that
-/// is away is not one of them: it comes back with its node, or is placed elsewhere.
+/// The members that are not what the topology says, or do not run with the current settings. A member on a node that is away is
+/// not one of them: it comes back with its node, or is placed elsewhere.
 #[must_use]
 pub fn unsettled(cache: &Cache, sights: &Sights) -> Vec<(ShardNumber, MemberNumber)> {
     let mut found = Vec::new();
@@ -104,7 +104,7 @@ pub fn decide_status(cache: &Cache, sights: &Sights, seen: &[Watched]) -> Option
         || !unsettled(cache, sights).is_empty()
         || !is_guarded(cache, seen)
         || awaits_protection(cache, sights);
-    // What is being made has all its members, whatever becomes of nodes later.
+    // A cache's creation completes only with all its members, whatever happens to nodes later.
     let unmade = shards().any(|shard| {
         let mut members = shard.members.values();
         members.any(|member| member.state == MemberState::Placed)

@@ -5,7 +5,8 @@
 //!
 //! Invariants
 //! - Nobody is named while the primary answers or loads, or while Sentinels may elect: only before they begin, or after they had
-//!   their time. One that knows a replica and has not promoted it by then never does: it refuses who was long without its primary.
+//!   their time. One that knows a replica and has not promoted it by then never does: it refuses a replica that was long without
+//!   its primary.
 //! - Without automatic failover nobody is named unless a user asked for another primary.
 //! - Of those that lost the primary the furthest is named, and only once all that run have lost it: then no write that a
 //!   replica confirmed comes later.
@@ -28,18 +29,18 @@ pub const AT_ONCE_MS: u64 = 2_000;
 pub const ONLY_VOTES: u16 = u16::MAX;
 /// How long the other Sentinels leave an election to the first one.
 const HEAD_START_MS: u64 = 2_000;
-/// How long replicas are without a primary that was lost while it handed over.
+/// How long replicas must be without a primary that was lost during a switchover, before one is promoted.
 const HAND_OVER_LOST_MS: u64 = 3_000;
-/// The same while no Sentinel knows a replica, as after a start of the whole region: the primary's host may take longer. And
-/// where one does, but elects nobody.
+/// The wait before a promotion while no Sentinel knows a replica, as after a start of the whole region: the primary's host may
+/// take longer. It also applies where a Sentinel knows one, but elects none.
 const FORGOTTEN_LOST_MS: u64 = 60_000;
 
-/// The same where the primary's host is there, but not its engine, which may lack what it acknowledged, and a replica lacks
-/// nothing: before the primary leads again (`ELECTION_WAIT_MS`).
+/// The wait before promoting a complete replica, if the primary's host is up but its engine is down and may lack acknowledged
+/// writes. It ends before the primary would lead again (`ELECTION_WAIT_MS`).
 const WHOLE_LOST_MS: u64 = 20_000;
 const _: () = assert!(WHOLE_LOST_MS + 5_000 < ELECTION_WAIT_MS);
 
-/// What the agents of a shard's members report, of live nodes.
+/// The reports of a shard's members on live nodes.
 pub type Reports = BTreeMap<MemberNumber, MemberReport>;
 
 /// Whether Sentinels are to watch a shard, with somebody that they could promote.
@@ -87,7 +88,7 @@ pub fn is_blind(seen: Watched, at: SocketAddr, primary: SocketAddr) -> bool {
     seen.down && seen.replicas == 0 && at != primary
 }
 
-/// The replica that has most of what its primary sent, of those that fit.
+/// The eligible replica with the highest replication offset.
 #[must_use]
 pub fn furthest(
     shard: &Shard,
@@ -105,7 +106,7 @@ pub fn furthest(
     able.max().map(|(_, number)| number.0)
 }
 
-/// Who is to lead after a change without loss: a replica whose link is up.
+/// Chooses the new primary of a lossless switchover: a replica whose link is up.
 #[must_use]
 pub fn decide_heir(shard: &Shard, reports: &Reports) -> Option<MemberNumber> {
     furthest(shard, reports, |report| {
@@ -126,8 +127,8 @@ pub fn is_primary_gone(shard: &Shard, reports: &Reports) -> bool {
     report.is_some_and(|report| report.is_none_or(leads_nobody))
 }
 
-/// Who is to lead as the primary is gone and no Sentinel can name anybody. `away_ms`: for how long the primary's node has been
-/// missed; `seen`: what the Sentinels of live nodes say.
+/// Chooses a successor when the primary is gone and no Sentinel can elect one. `away_ms`: for how long the primary's node has
+/// been missed; `seen`: what the Sentinels of live nodes say.
 #[must_use]
 pub fn decide_successor(
     cache: &Cache,
@@ -160,7 +161,7 @@ pub fn decide_successor(
     let (lost_ms_min, fits) = patience(shard, reports);
     let has_lost =
         |report: &MemberReport| report.primary_lost && report.primary_lost_ms >= lost_ms_min;
-    // Offsets of different epochs do not compare: a primary that was replaced may have written more, of what counts no more.
+    // Offsets of different epochs are not comparable: a replaced primary may have further, diverged writes.
     let whole = reports.values().filter(|report| report.is_whole);
     let newest = whole.map(|report| report.has_epoch).max().unwrap_or(0);
     let is_current = |report: &MemberReport| report.has_epoch == 0 || report.has_epoch >= newest;

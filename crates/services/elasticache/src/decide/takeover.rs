@@ -3,7 +3,7 @@
 //! Invariants
 //! - Nobody is named while the primary answers, or while a vote may still come to something. None begins just after a certain death.
 //! - In a durable cache only a replica in sync is named, and the name stands while it is in sync: it may have begun to take over.
-//! - Who is named had all that the primary had, and is the furthest of those.
+//! - The named member had a complete copy of the primary, and has the highest offset among such members.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -21,7 +21,7 @@ pub const VOTE_WAIT_MS: u64 = 7_000;
 /// How long a silent member is waited for, if it may have the last copy of a confirmed write. Less than a crashed primary waits.
 const LAST_COPY_WAIT_MS: u64 = 20_000;
 
-/// What is reported of each shard's members.
+/// The reports of each shard's members.
 pub type ShardReports = BTreeMap<ShardNumber, Reports>;
 
 /// The first shard whose `takeover` is to change, and what it is to be: who is to lead as the primary is gone, when not enough
@@ -94,10 +94,10 @@ fn may_promote_now(shard: &Shard, reports: &Reports) -> bool {
     )
 }
 
-/// Of the members that have all that the primary had and have held it for gone for so long, the one that is furthest. One that
+/// Of the members that have all that the primary had and have considered it down for so long, the one that is furthest. One that
 /// may have more, and has not said so yet, is waited for: it notices within a second or two, or still hears the primary.
 ///
-/// The recorded primary may be one of them: it was replaced, and who replaced it was gone before the record heard of it.
+/// The recorded primary may be one of them: it was replaced, and its successor was gone before the record heard of it.
 fn successor(shard: &Shard, reports: &Reports, lost_ms_min: u64) -> Option<MemberNumber> {
     let runs = |number: &MemberNumber| {
         let member = shard.members.get(number);

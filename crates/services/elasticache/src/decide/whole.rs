@@ -6,7 +6,7 @@ use quorate_engines::redis::{ClusterNode, ServerInfo};
 
 use crate::model::{Member, MemberState};
 
-/// Whether writes that a member acknowledged may not be on its disk. `ended_in_order`: its engine did, when it last ran.
+/// Whether writes that a member acknowledged may not be on its disk. `ended_in_order`: its engine last shut down cleanly.
 #[must_use]
 pub fn may_lack(record: &Member, ended_in_order: bool) -> bool {
     record.state == MemberState::Running && !ended_in_order
@@ -21,7 +21,7 @@ pub fn starts_whole(record: &Member, ended_in_order: bool, is_replica: bool) -> 
 }
 
 /// Whether an engine has everything from here on, though it may have lost something before: a replica that has copied its
-/// primary, and a primary that the others copy. What that one had lost, nobody else came to lead with.
+/// primary, and a primary that the others copy. No other member was promoted with the writes that such a primary lost.
 #[must_use]
 pub fn becomes_whole(info: &ServerInfo, is_primary: bool) -> bool {
     match &info.replica {
@@ -30,8 +30,8 @@ pub fn becomes_whole(info: &ServerInfo, is_primary: bool) -> bool {
     }
 }
 
-/// Whether Sentinels may promote a server once its primary is gone: a replica, from when it has copied one. What a disk had, or a
-/// primary that was replaced, may be long outdated. `could`: whether they might at the last look, `led`: whether it led then.
+/// Whether Sentinels may promote a server once its primary is gone: a replica, from when it has copied one. Data from disk, or on
+/// a replaced primary, may be very stale. `could`: whether they might at the last poll, `led`: whether it led then.
 #[must_use]
 pub fn may_be_promoted(could: bool, led: bool, info: &ServerInfo) -> bool {
     match &info.replica {
@@ -54,9 +54,9 @@ pub fn has_its_epoch(info: &ServerInfo, is_primary: bool, primary: Option<Socket
 }
 
 /// The epoch of the cluster whose writes an engine has: its own when it leads, its primary's when it has copied it. Offsets of
-/// different epochs do not compare: who was replaced may have written more, of what counts no more.
+/// different epochs do not compare: a replaced primary may have further, diverged writes.
 ///
-/// Its agent learns of a copy at its next look. A new primary that dies before that may be followed by an engine without its
+/// Its agent learns of a copy at its next poll. A new primary that dies before that may be followed by an engine without its
 /// first writes.
 #[must_use]
 pub fn copied_epoch(info: &ServerInfo, nodes: &[ClusterNode]) -> Option<u64> {

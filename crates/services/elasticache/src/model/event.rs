@@ -1,4 +1,4 @@
-//! What happened to a resource, told to users by DescribeEvents.
+//! Resource events, which DescribeEvents returns.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +10,7 @@ use quorate_control::{Dated, Record};
 pub struct Event {
     /// When.
     pub at: UnixMillis,
-    /// What kind of resource.
+    /// The kind of resource.
     pub source: EventSource,
     /// Its identifier.
     pub source_id: String,

@@ -47,7 +47,7 @@ pub struct ParametersApplied {
 }
 
 impl ParametersApplied {
-    /// Whether it is that of an engine whose group sets nothing.
+    /// Whether this is the state of an engine whose parameter group sets nothing.
     #[must_use]
     pub fn is_default(&self) -> bool {
         *self == ParametersApplied::default()
@@ -65,7 +65,7 @@ impl ParametersApplied {
     }
 }
 
-/// Tells the settings of one group from those of another; empty if there are none.
+/// A digest of a group's settings; empty if there are none.
 #[must_use]
 pub fn settings_digest(settings: &BTreeMap<String, String>) -> String {
     if settings.is_empty() {

@@ -1,4 +1,4 @@
-//! What an agent reports of a member with each renewal of its node's session. Not stored.
+//! The member reports that an agent sends with each renewal of its node's session. They are not persisted.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::model::{MemberNumber, ShardNumber};
 /// One member as its agent sees it. Key among the node's observations: `MemberReport::key`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberReport {
-    /// What the engine does.
+    /// The engine's state.
     pub engine: EngineState,
     /// The shard's epoch that the agent goes by.
     pub epoch: Epoch,
@@ -23,11 +23,11 @@ pub struct MemberReport {
     pub offset: u64,
     /// Bytes of memory that it uses.
     pub memory_bytes: u64,
-    /// Of a replica: whether it is without its primary. In a cluster: whether it has all that its primary had, and holds it for
-    /// gone.
+    /// Of a replica: whether it is without its primary. In a cluster: whether it has all that its primary had, and considers it
+    /// down.
     #[serde(default)]
     pub primary_lost: bool,
-    /// For how long it has.
+    /// How long the primary has been lost.
     #[serde(default)]
     pub primary_lost_ms: u64,
     /// Of such a replica: whether its primary's port is closed, so that it can get nothing more.
@@ -39,14 +39,14 @@ pub struct MemberReport {
     /// Whether it has all that it ever acknowledged. Agents of earlier versions do not say.
     #[serde(default)]
     pub is_whole: bool,
-    /// With cluster mode: the newest of the cluster's epochs whose writes it has, as it led or followed who did.
+    /// With cluster mode: the newest of the cluster's epochs whose writes it has, as primary or as replica.
     #[serde(default)]
     pub has_epoch: u64,
-    /// What is being done, or what is wrong, in a sentence.
+    /// A sentence about the current activity or fault.
     pub detail: Option<String>,
 }
 
-/// What a member's engine does.
+/// The state of a member's engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EngineState {
@@ -79,7 +79,7 @@ impl MemberReport {
     }
 }
 
-/// What a node's Sentinels say of what they watch, by cache. Key among the node's observations: `WATCH_KEY`.
+/// A node's Sentinels' report on each monitored cache. Key among the node's observations: `WATCH_KEY`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WatchReport {
     /// By the cache's id.
@@ -89,13 +89,13 @@ pub struct WatchReport {
 /// The key under which a node's observations hold its `WatchReport`.
 pub const WATCH_KEY: &str = "elasticache/sentinel";
 
-/// What one Sentinel says of one cache.
+/// One Sentinel's view of one cache.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Watched {
     /// Other Sentinels that it knows to watch the cache.
     pub others: u16,
     /// Replicas that it knows and may promote.
     pub replicas: u16,
-    /// Whether it holds the primary for gone.
+    /// Whether it considers the primary down.
     pub down: bool,
 }

@@ -9,16 +9,16 @@ use quorate_control::Record;
 /// The Sentinels on one node. Id in the catalog: the node's id. Written by its agent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sentinel {
-    /// Where the one listens that watches caches without transit encryption.
+    /// The address of the Sentinel for caches without transit encryption.
     pub plain: Option<SocketAddr>,
-    /// Where the one listens that watches caches with it.
+    /// The address of the Sentinel for caches with transit encryption.
     pub tls: Option<SocketAddr>,
     /// The password of the account `client`, which may ask where primaries and replicas are.
     pub client_password: String,
 }
 
 impl Sentinel {
-    /// Where the one listens that watches caches with transit encryption, or without.
+    /// The address of the Sentinel for caches with, or without, transit encryption.
     #[must_use]
     pub fn place(&self, encrypted: bool) -> Option<SocketAddr> {
         if encrypted { self.tls } else { self.plain }
@@ -34,9 +34,9 @@ impl Record for Sentinel {
 /// that needs them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SentinelPasswords {
-    /// Of agents, and of Sentinels among themselves.
+    /// The password of agents, and of Sentinels among themselves.
     pub inner: String,
-    /// Of clients that ask where primaries and replicas are.
+    /// The password of clients that ask where primaries and replicas are.
     pub client: String,
 }
 

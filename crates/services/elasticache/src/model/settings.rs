@@ -71,7 +71,7 @@ pub struct Settings {
     /// `LogDeliveryConfigurations`, one for each type of log.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub log_delivery: Vec<LogDelivery>,
-    /// The members that have no field of their own.
+    /// The request parameters that have no field of their own.
     #[serde(default, skip_serializing_if = "Others::is_empty")]
     pub others: Others,
     /// Set for a serverless cache, which has no node type.
@@ -86,7 +86,7 @@ impl Settings {
         self.serverless.is_some()
     }
 
-    /// Whether its files are to be sealed. Those of a serverless cache always are, as at AWS.
+    /// Whether its files are to be encrypted. Those of a serverless cache always are, as at AWS.
     #[must_use]
     pub fn is_encrypted_at_rest(&self) -> bool {
         self.at_rest_encryption || self.kms_key.is_some() || self.is_serverless()
@@ -98,7 +98,7 @@ impl Settings {
         self.version_asked.as_ref().unwrap_or(&self.engine_version)
     }
 
-    /// Which clients it takes.
+    /// Its in-transit encryption mode.
     #[must_use]
     pub fn transit(&self) -> Transit {
         match (self.transit_encryption, self.allows_plain) {
@@ -108,7 +108,7 @@ impl Settings {
         }
     }
 
-    /// Changes which clients it takes.
+    /// Sets its in-transit encryption mode.
     pub fn set_transit(&mut self, transit: Transit) {
         self.transit_encryption = transit != Transit::Off;
         self.allows_plain = transit == Transit::Preferred;
@@ -153,7 +153,7 @@ pub enum Durability {
     Default,
     /// Data is in memory, and replication is best effort.
     Disabled,
-    /// Replies come first. At most ten seconds of writes can be lost.
+    /// Replies do not wait for replicas. At most ten seconds of writes can be lost.
     Async,
     /// Replies wait until the write is on disks in two zones.
     Sync,

@@ -18,13 +18,13 @@ pub struct Snapshot {
     pub cache: String,
     /// The cache's `resource_id`: another cache of its name is another one.
     pub resource_id: String,
-    /// What the cache was.
+    /// The kind of the source cache.
     pub kind: CacheKind,
     /// The cache's settings at the time.
     pub settings: Settings,
     /// The snapshot that it is a copy of, while it is being copied and after.
     pub copied_from: Option<String>,
-    /// Who asked for it.
+    /// Whether it is manual or automated.
     pub source: SnapshotSource,
     /// `SnapshotStatus`.
     pub status: SnapshotStatus,
@@ -32,7 +32,7 @@ pub struct Snapshot {
     pub created_at: UnixMillis,
     /// The object of each shard, with its slots and size in bytes.
     pub shards: Vec<(ShardNumber, Vec<SlotRange>, String, u64)>,
-    /// Who takes it of each shard that is not in `shards` yet, while it is being taken.
+    /// The current attempt for each shard that is not in `shards` yet, while the snapshot is being taken.
     pub takers: BTreeMap<ShardNumber, Taker>,
     /// Tags.
     pub tags: Vec<Tag>,
@@ -47,7 +47,7 @@ pub struct Snapshot {
     pub export_to: Option<String>,
 }
 
-/// Who takes a snapshot of a shard.
+/// The member assigned to snapshot a shard, and its attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Taker {
     /// The member; none after an attempt that failed, until the next.
@@ -61,7 +61,7 @@ pub struct Taker {
 }
 
 impl Snapshot {
-    /// Below which the archive has what belongs to the snapshot of this name.
+    /// The archive folder of the snapshot with this name.
     #[must_use]
     pub fn folder(&self, name: &str) -> String {
         format!("elasticache/snapshot/{}/{name}", self.resource_id)
@@ -98,7 +98,7 @@ pub enum SnapshotStatus {
     Restoring,
     /// Being copied.
     Copying,
-    /// Going.
+    /// Being deleted.
     Deleting,
     /// It could not be taken; events say why.
     Failed,

@@ -25,7 +25,7 @@ pub enum Status {
 }
 
 impl Status {
-    /// The word of a replication group.
+    /// The status string of a replication group.
     #[must_use]
     pub fn of_group(self) -> &'static str {
         match self {
@@ -38,7 +38,7 @@ impl Status {
         }
     }
 
-    /// The word of a serverless cache.
+    /// The status string of a serverless cache.
     #[must_use]
     pub fn of_serverless(self) -> &'static str {
         match self {
@@ -47,7 +47,7 @@ impl Status {
         }
     }
 
-    /// The word of a cache cluster.
+    /// The status string of a cache cluster.
     #[must_use]
     pub fn of_cluster(self) -> &'static str {
         match self {

@@ -44,8 +44,8 @@ pub struct Shard {
     pub primary: Option<MemberNumber>,
     /// Raised with each change of primary; 1 at creation.
     pub epoch: Epoch,
-    /// Sentinel's configuration epoch, or the cluster's, at which `primary` was elected; 0 before the first election. One more with
-    /// each primary that came to lead without one: Sentinels are told it.
+    /// Sentinel's configuration epoch, or the cluster's, at which `primary` was elected; 0 before the first election. It is also
+    /// incremented for each promotion without an election, and sent to the Sentinels.
     pub elected: u64,
     /// The highest number given to a member.
     pub last_member: u16,
@@ -77,12 +77,12 @@ impl InSync {
     }
 }
 
-/// A change of primary without loss: Sentinels let go, then the primary hands over.
+/// A lossless switchover: the Sentinels stop monitoring, then the primary hands over.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coordinated {
     /// The member that is to become the primary.
     pub to: MemberNumber,
-    /// The nodes whose Sentinels have let go.
+    /// The nodes whose Sentinels have stopped monitoring the shard.
     pub released: BTreeSet<NodeId>,
     /// When it began.
     pub since: UnixMillis,
@@ -112,7 +112,7 @@ pub struct Member {
     pub zone_asked: Option<ZoneName>,
     /// When it was asked for.
     pub created_at: UnixMillis,
-    /// How far it is.
+    /// Its lifecycle state.
     pub state: MemberState,
     /// Where its engine listens, chosen by its node at its first start and kept.
     pub address: Option<SocketAddr>,
@@ -121,7 +121,7 @@ pub struct Member {
     pub endpoint: EndpointAddress,
     /// Raised to have the node throw away what it has and begin anew.
     pub incarnation: u32,
-    /// Raised to have its engine restarted with the settings of the moment.
+    /// Raised to have its engine restarted with the current settings.
     pub restarts: u32,
     /// The `restarts` that its engine was last started at.
     pub started: u32,
@@ -135,7 +135,7 @@ pub struct Member {
     pub tags: Option<Vec<Tag>>,
 }
 
-/// How far a member is.
+/// A member's lifecycle state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MemberState {

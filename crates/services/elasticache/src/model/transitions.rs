@@ -8,9 +8,9 @@ use quorate_base::{NodeId, UnixMillis};
 use crate::model::topology::{Coordinated, Member, MemberNumber, MemberState, Shard};
 
 impl Shard {
-    /// Follows an election of the Sentinels or of a cluster; answers who led before. Does nothing when it is not news, or the
-    /// elected one is no member. The Sentinel that leads a failover has its epoch before it names the new primary: an epoch
-    /// that names the same primary tells nothing. A change without loss is ended by who carries it out: in a cluster, by the
+    /// Records an election of the Sentinels or of a cluster; returns the previous primary. Does nothing when it is not news, or
+    /// the elected one is no member. The Sentinel that leads a failover has its epoch before it names the new primary: an epoch
+    /// that names the same primary tells nothing. A switchover is ended by the party that performs it: in a cluster, by the
     /// election itself.
     pub fn follow_election(
         &mut self,
@@ -32,7 +32,7 @@ impl Shard {
         Some(old)
     }
 
-    /// Names who leads where nobody could be elected; answers which change without loss that ends.
+    /// Names a primary where no election was possible. Returns the switchover that this ends, if any.
     pub fn succeed(&mut self, to: MemberNumber) -> Option<Coordinated> {
         self.lead_unelected(to);
         self.coordinated.take()
@@ -50,7 +50,7 @@ impl Shard {
         }
     }
 
-    /// Ends such a change, if it is the one under way.
+    /// Ends the switchover to `to`, if it is in progress.
     pub fn end_coordinated(&mut self, to: MemberNumber, handed_over: bool) {
         if self.coordinated.as_ref().map(|c| c.to) != Some(to) {
             return;
@@ -61,7 +61,8 @@ impl Shard {
         }
     }
 
-    /// As an election would: a Sentinel that was cut off meanwhile goes by the highest epoch, and would turn all back.
+    /// Promotes a member, and raises the epoch as an election would. Otherwise a partitioned Sentinel, which follows the highest
+    /// epoch, would undo the promotion.
     fn lead_unelected(&mut self, to: MemberNumber) {
         self.lead(to);
         self.elected += 1;

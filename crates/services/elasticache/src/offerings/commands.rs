@@ -31,7 +31,7 @@ const COMMANDS: &str = "\
 /// Commands of Valkey 8.1 and later. Access strings name them whole, and `rename-commands` not at all.
 const NEWEST: &str = "commandlog delifeq hgetdel hgetex hsetex msetex";
 
-/// Commands that are asked for by a second word.
+/// Commands that have subcommands.
 const SUBCOMMANDS: &str = "\
     acl|cat acl|deluser acl|dryrun acl|genpass acl|getuser acl|help acl|list acl|load acl|log acl|save \
     acl|setuser acl|users acl|whoami client|caching client|capa client|getname client|getredir \

@@ -114,7 +114,7 @@ fn redis(
             }
             // Of AWS's own; not the engine's.
             "rename-commands" | "reserved-memory" | "reserved-memory-percent" => continue,
-            // One directive for each class of clients, below. What replicas may have waiting goes by the node.
+            // One directive for each class of clients, below. The replicas' output buffer limit depends on the node type.
             name if name.starts_with("client-output-buffer-limit-") => continue,
             // The older names of the same settings: the newer ones are in the table from version 7 on.
             name if name.contains("-ziplist-") && values.contains_key(listpack(name).as_str()) => {

@@ -2,7 +2,7 @@
 
 use crate::model::Engine;
 
-/// AWS tells versions with this many numbers.
+/// The number of components in the versions that AWS reports.
 const VERSION_NUMBERS: usize = 3;
 
 /// A version's numbers, to compare versions by: `7.0.15` is above `7.0.9`.
@@ -73,8 +73,8 @@ pub fn version_asked(engine: Engine, version: &str, asked: Option<&str>) -> Opti
     Some(format!("{asked}{}", ".0".repeat(missing)))
 }
 
-/// Whether a version does what another one does that hosts need not have: an older one of its family, AWS's own 7.1 of
-/// Redis, or Valkey 7.2, which few distributions have.
+/// Whether a version can stand in for another one that hosts need not have: an older one of its family, AWS's own 7.1 of Redis,
+/// or Valkey 7.2, which few distributions have.
 #[must_use]
 pub fn stands_for(engine: Engine, version: &str, asked: &str) -> bool {
     let is_number = |part: &str| part.parse::<u32>().is_ok();

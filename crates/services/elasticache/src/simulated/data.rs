@@ -1,4 +1,4 @@
-//! What engines have of what clients wrote, and how replicas copy it.
+//! A model of the engines' data and of its replication.
 
 use quorate_base::Epoch;
 use quorate_engines::redis::ServerInfo;
@@ -14,16 +14,16 @@ pub(super) struct Data {
     pub(super) runs: bool,
     /// The writes that it has.
     pub(super) log: Vec<u32>,
-    /// What it would start with.
+    /// The writes on disk, which it loads at a start.
     pub(super) disk: Vec<u32>,
-    /// Whom it follows; none when it leads.
+    /// The primary that it replicates from; none if it is the primary.
     pub(super) follows: Option<usize>,
     pub(super) linked: bool,
     /// When its link broke: it tells that as long as it has no other.
     pub(super) unlinked_since: Option<u64>,
     /// Since when it has had everything: it followed, or served, since it started.
     pub(super) whole_since: Option<u64>,
-    /// Since when it has copied whom it copied last.
+    /// When it synced from its latest primary.
     pub(super) copied_since: u64,
     /// Whether its agent lets Sentinels promote it.
     pub(super) promotable: bool,
@@ -87,7 +87,7 @@ impl Data {
         self.copying.is_some()
     }
 
-    /// What its agent reports of it. `lost_ms`: for how long it has been without its primary.
+    /// The agent's report on this engine. `lost_ms`: for how long it has been without its primary.
     pub(super) fn report(
         &self,
         engine: EngineState,

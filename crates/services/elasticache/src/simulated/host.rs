@@ -14,7 +14,7 @@ pub(super) struct Host {
     lost: bool,
 }
 
-/// What happens to a member.
+/// A fault that is injected into a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Fault {
     Unplugged,

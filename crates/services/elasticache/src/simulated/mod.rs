@@ -1,7 +1,7 @@
 //! Caches in simulated time, by seed: model engines and Sentinels, and the product's own decisions and transitions.
 //!
-//! Three members lose power, their engine or their network, or stop in order, while clients write. What is never taken is the
-//! last copy of a confirmed write that can be reached: so nothing that was confirmed may be missing once all is well.
+//! Three members lose power, their engine or their network, or shut down cleanly, while clients write. No fault takes the last
+//! reachable copy of a confirmed write, so nothing that was confirmed may be missing once all is well.
 
 mod cluster;
 mod data;
@@ -13,7 +13,7 @@ use world::Ran;
 
 /// Seeds that each build runs.
 const SEEDS: u64 = 200;
-/// Within how many a broken rule must be seen.
+/// The number of seeds within which a broken rule must be detected.
 const BROKEN_SEEDS_MAX: u64 = 400;
 
 fn number(name: &str) -> Option<u64> {

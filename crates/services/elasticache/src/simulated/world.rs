@@ -9,10 +9,10 @@ pub(super) const STEP_MS: u64 = 100;
 pub(super) const LEASE: u64 = 30;
 /// For how many steps things break.
 const FAULTS: u64 = 900;
-/// How many all may take to be well afterwards.
+/// The most steps that recovery may take after the faults.
 const RECOVERY_MAX: u64 = 1_200;
 
-/// What clients wrote, and the story.
+/// The clients' writes, and the event trace.
 #[derive(Default)]
 pub(super) struct Ledger {
     pub(super) written: u32,
@@ -35,9 +35,9 @@ pub(super) trait World {
     fn ledger(self) -> Ledger;
 }
 
-/// What came of one seed.
+/// The result of one seed.
 pub(super) struct Ran {
-    /// What was not kept, if anything was not.
+    /// The violated guarantee, if any.
     pub(super) breach: Option<String>,
     pub(super) confirmed: u64,
     /// Changes of primary.

@@ -17,7 +17,7 @@ pub(crate) struct ClusterClient {
     clients: BTreeMap<SocketAddr, RedisClient>,
     /// Where each key was found last.
     places: BTreeMap<String, SocketAddr>,
-    /// What came back that is neither an answer nor MOVED nor ASK.
+    /// Counts of the errors other than MOVED and ASK.
     pub other_errors: BTreeMap<String, u32>,
 }
 

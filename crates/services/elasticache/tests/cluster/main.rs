@@ -32,7 +32,7 @@ fn main() -> ExitCode {
     if args.next().is_some_and(|arg| arg == "guard") {
         return quorate_engines::guard::main(args);
     }
-    // What the agents did stands beside a test that failed.
+    // The agents' log is printed with a failed test.
     tracing_subscriber::fmt()
         .with_ansi(false)
         .with_writer(std::io::stderr)

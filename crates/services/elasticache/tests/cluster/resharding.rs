@@ -109,7 +109,7 @@ pub(crate) async fn slots_go_on_moving_when_primaries_die() {
     region.stop().await;
 }
 
-/// As after the death of a primary that had them for a moment.
+/// As after the death of a primary that owned the slots briefly.
 pub(crate) async fn slots_that_nobody_has_come_to_who_is_to_have_them() {
     let region = formed(2, false).await;
     let mut client = region.client();

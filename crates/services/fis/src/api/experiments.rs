@@ -13,7 +13,7 @@ use crate::run::run;
 
 /// AWS's quota.
 const ACTIVE_MAX: usize = 5;
-/// The oldest experiments that have ended make room for later ones.
+/// The most experiments kept. The oldest finished ones are evicted first.
 const KEPT_MAX: usize = 200;
 
 pub(super) async fn start(request: &Request<'_>) -> Result<Value, Refusal> {

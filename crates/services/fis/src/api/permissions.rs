@@ -1,6 +1,7 @@
-//! The rights that each operation needs.
+//! The permissions that each operation needs.
 //!
-//! An experiment acts as an administrator, not as its role. So whoever writes or starts a template must hold the rights to its faults.
+//! An experiment acts as an administrator, not as its role. So whoever writes or starts a template must hold the permissions for
+//! its faults.
 
 use quorate_wire::access::Lookup;
 use quorate_wire::frame::Refusal;

@@ -44,7 +44,7 @@ impl Request<'_> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
-    /// Each member that is given replaces that of the plan before.
+    /// Builds the plan. Each given request parameter replaces that of the previous plan.
     pub(super) fn plan(&self, before: Option<&Plan>) -> Result<Plan, Refusal> {
         let input = self.input;
         let given = object([

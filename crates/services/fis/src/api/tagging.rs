@@ -10,7 +10,7 @@ use crate::api::{experiments, templates};
 use crate::experiment::Experiment;
 use crate::template::Template;
 
-/// What an ARN names.
+/// The template or experiment that an ARN names.
 enum Tagged {
     Template(Box<Stored<Template>>),
     Experiment(Box<Stored<Experiment>>),

@@ -17,7 +17,7 @@ use crate::template::Action;
 use crate::verdict::{Finding, Watch};
 use crate::world::{Hold, Kind, Sight, Trouble};
 
-/// Time between two looks while a failover is likely or under way, and otherwise.
+/// The polling intervals while a failover is likely or in progress, and otherwise.
 const POLL_OFTEN: Duration = Duration::from_millis(100);
 const POLL_SELDOM: Duration = Duration::from_millis(500);
 /// A failover is likely for so long after a fault began.
@@ -52,7 +52,7 @@ impl Outcome {
     }
 }
 
-/// What became of one resource: a finding, or why its fault did not begin.
+/// The result for one resource: a finding, or why its fault did not begin.
 type Hit = Result<Finding, Trouble>;
 
 impl Performance<'_> {
@@ -180,7 +180,7 @@ impl Performance<'_> {
         Ok(Ok(finding))
     }
 
-    /// Looks, and begins the fault. The text says what else the fault hits.
+    /// Polls the resource, and injects the fault. The text says what else the fault hits.
     async fn begin(
         &self,
         deed: Deed,
@@ -205,9 +205,9 @@ impl Performance<'_> {
         Ok((before, String::new()))
     }
 
-    /// Takes the next look. False when the resource is gone.
+    /// Polls the resource once. False when the resource is gone.
     async fn poll(&self, resource: &Resolved, watch: &mut Watch, began: Instant) -> bool {
-        // A look at a table asks every node of each of its regions.
+        // Polling a table queries every node of each of its regions.
         let is_cheap = resource.kind != Kind::GlobalTable;
         let is_often = is_cheap && (watch.lacks_writer() || began.elapsed() < EVENTFUL);
         tokio::time::sleep(if is_often { POLL_OFTEN } else { POLL_SELDOM }).await;

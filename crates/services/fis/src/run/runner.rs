@@ -22,7 +22,7 @@ use crate::verdict::{Finding, verdict};
 use crate::world::Trouble;
 
 const BEAT_EVERY: Duration = Duration::from_secs(1);
-/// Time between two looks at the stop conditions, and for an order to stop.
+/// The polling interval for stop conditions and stop requests.
 const GUARD_EVERY: Duration = Duration::from_millis(200);
 /// How long a write waits for a catalog without a quorum.
 const CATALOG_PATIENCE: Duration = Duration::from_secs(60);
@@ -137,7 +137,7 @@ impl Runner<'_> {
         Ok(why.map(|why| (Status::Stopped, why)))
     }
 
-    /// What a stop condition objects. An alarm that cannot be read guards nothing, so it objects too.
+    /// The reason if a stop condition has triggered. An unreadable alarm protects nothing, so it triggers too.
     fn alarm(&self, experiment: &Experiment) -> Option<String> {
         let mut alarms = experiment.plan.stop_alarms();
         alarms.find_map(|arn| match alarm_state(self.region, arn) {
@@ -147,7 +147,7 @@ impl Runner<'_> {
         })
     }
 
-    /// Shows that this gateway lives. Returns when another one has ended the experiment.
+    /// Sends this gateway's heartbeats. Returns when another one has ended the experiment.
     async fn beat(&self) -> Trouble {
         let catalog = &self.region.catalog;
         let count = |pulse: &mut Pulse| {

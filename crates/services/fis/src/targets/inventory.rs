@@ -20,7 +20,7 @@ pub(super) struct Candidate {
     pub(super) zones: Vec<String>,
     /// Of a global table: its other regions.
     pub(super) regions: Vec<RegionName>,
-    /// What filters look into.
+    /// The resource's description, against which filters are evaluated.
     pub(super) described: Value,
 }
 

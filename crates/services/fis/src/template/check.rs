@@ -1,4 +1,4 @@
-//! What makes a plan valid. Pure.
+//! Validation of plans. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 

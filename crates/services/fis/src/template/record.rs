@@ -29,7 +29,7 @@ impl Record for Template {
     const VERSION: u32 = 1;
 }
 
-/// What an experiment is to do. Each experiment keeps a copy.
+/// An experiment's definition. Each experiment keeps a copy.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Plan {

@@ -11,7 +11,7 @@ use crate::model::{Entity, Kind};
 
 pub(super) const MANAGED_SIZE_MAX: usize = 6_144;
 pub(super) const TRUST_SIZE_MAX: usize = 4_096;
-/// Of all inline policies of an entity. This is AWS's quota for roles.
+/// The total size limit of all inline policies of an entity. This is AWS's quota for roles.
 const INLINE_SIZE_MAX: usize = 10_240;
 
 fn missing(name: &str) -> IamError {

@@ -23,7 +23,7 @@ pub(super) struct Request<'a> {
     pub(super) action: Op,
     pub(super) input: &'a Input,
     pub(super) caller: Arc<AccessKey>,
-    /// The kind of entity that the action is judged on.
+    /// The kind of entity that the action is authorized against.
     pub(super) kind: Kind,
 }
 

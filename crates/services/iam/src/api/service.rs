@@ -1,4 +1,4 @@
-//! IAM as the gateway sees it, and the rights that its calls need.
+//! IAM as the gateway sees it, and the permissions that its calls need.
 
 use std::sync::Arc;
 

@@ -89,7 +89,7 @@ impl StsService {
                 seconds
             },
         );
-        // Only the mode for tests has callers without a secret, and it accepts any token.
+        // Only test mode has callers without a secret, and it accepts any token.
         let secret = self
             .directory
             .signing_secret(&session)?

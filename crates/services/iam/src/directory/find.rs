@@ -1,4 +1,5 @@
-//! From an access key id to its secret and rights. Each signed request asks, so parsed policies are kept until IAM changes.
+//! Resolves an access key id to its secret and permissions. Every signed request does this, so parsed policies are cached until
+//! IAM changes.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -30,7 +31,7 @@ pub struct AccessKey {
 }
 
 impl AccessKey {
-    /// An administrator's key that nobody has stored, for the mode for tests.
+    /// An administrator's key that nobody has stored, for test mode.
     #[must_use]
     pub fn unchecked(id: &str, account: &AccountId) -> Arc<AccessKey> {
         Arc::new(AccessKey {
@@ -102,7 +103,7 @@ impl Directory {
         Ok(state)
     }
 
-    /// The entities, possibly a moment old.
+    /// The entities, possibly slightly stale.
     pub(crate) fn account(&self) -> Result<Arc<Account>> {
         Ok(self.state()?.account.clone())
     }

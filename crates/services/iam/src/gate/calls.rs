@@ -21,7 +21,7 @@ use quorate_wire::service::{Call, Service};
 
 use crate::directory::{AccessKey, Directory};
 
-/// Of the resources and condition keys of one call. Matching takes the product of this and the policies' size.
+/// The size limit of the resources and condition keys of one call. Matching takes the product of this and the policies' size.
 const EVALUATED_BYTES_MAX: usize = 512 << 10;
 const TEXT_BYTES_MAX: usize = 4_096;
 /// A replica's region completes a need, and then the region of its key.
@@ -33,15 +33,15 @@ const LOOKUP_ROUNDS_MAX: usize = 2;
 pub enum Enforcement {
     /// A call that the policies do not allow is refused.
     Enforce,
-    /// The same, and the steps that a service takes for its caller need an Allow too, as at AWS.
+    /// Policies are enforced, and the steps that a service takes for its caller need an Allow too, as at AWS.
     Strict,
-    /// It is carried out, logged and recorded.
+    /// A call that the policies do not allow is executed anyway, logged and recorded.
     Log,
-    /// No call is judged.
+    /// Policies are not evaluated.
     Off,
 }
 
-/// A key whose signature holds, and the way by which its call came.
+/// An authenticated key, and the connection that its call came over.
 #[derive(Clone)]
 pub struct Caller {
     /// The key.
@@ -70,7 +70,7 @@ impl Caller {
     }
 }
 
-/// Judges and records calls.
+/// Authorizes calls, and records them in the audit trail.
 pub struct Gate {
     /// The keys.
     pub directory: Arc<Directory>,
@@ -82,7 +82,7 @@ pub struct Gate {
     owners: Option<Arc<dyn Owners>>,
 }
 
-/// A call, as far as it is judged and recorded.
+/// The parts of a call that are needed to authorize and record it.
 pub(super) struct Case<'a> {
     pub(super) key: &'a AccessKey,
     pub(super) service: &'a str,
@@ -118,7 +118,7 @@ impl Gate {
         })
     }
 
-    /// Whether the mode for tests refuses an unknown key: it has the form of IAM's keys, and policies are enforced.
+    /// Whether test mode refuses an unknown key: it has the form of IAM's keys, and policies are enforced.
     #[must_use]
     pub fn refuses_in_tests(&self, id: &str) -> bool {
         self.enforces() && (id.starts_with("AKIA") || id.starts_with("ASIA"))
@@ -229,7 +229,8 @@ impl Gate {
         Ok(complete)
     }
 
-    /// Judges `quorate:OPERATION`, for which AWS has no call. It is recorded before it is done: a fault may take the catalog away.
+    /// Authorizes `quorate:OPERATION`, for which AWS has no call. It is recorded before it is done: a fault may take the catalog
+    /// away.
     ///
     /// # Errors
     /// The policies refuse it.

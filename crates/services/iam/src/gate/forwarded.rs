@@ -59,8 +59,8 @@ fn by_method(method: &Method) -> Operation {
 }
 
 impl Gate {
-    /// Judges a call that goes to another endpoint, under the operator's key. Its resources are not known here.
-    /// Returns its record, if it is to have one.
+    /// Authorizes a call that goes to another endpoint, under the operator's key. Its resources are not known here. Returns its
+    /// record, if it is to have one.
     ///
     /// # Errors
     /// The policies refuse it.

@@ -1,4 +1,4 @@
-//! Logins to databases and caches by token. The engine's own node judges them.
+//! Logins to databases and caches by token. The engine's own node authorizes them.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The one place where calls are judged and recorded: those of the API and the console, forwarded ones, and logins.
+//! The one place where calls are authorized and recorded: those of the API and the console, forwarded ones, and logins.
 
 mod calls;
 mod forwarded;

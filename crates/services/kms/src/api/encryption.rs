@@ -20,7 +20,7 @@ fn random_bytes(count: u64) -> Vec<u8> {
     (0..count).map(|_| rand::random()).collect()
 }
 
-/// The members that say how to encrypt or decrypt. `ReEncrypt` has two such sets.
+/// The request parameters that say how to encrypt or decrypt. `ReEncrypt` has two such sets.
 #[derive(Clone, Copy)]
 pub(super) struct Cipher<'a> {
     pub(super) key: &'a Member<String>,
@@ -116,7 +116,7 @@ impl Request<'_> {
         Ok(json!({ "KeyId": key.record.arn, "CiphertextBlob": BASE64_STANDARD.encode(blob) }))
     }
 
-    /// The key's ARN and the plaintext.
+    /// Decrypts the request's ciphertext. Returns the key's ARN and the plaintext.
     fn open(&self, cipher: Cipher<'_>) -> Result<(String, Vec<u8>), Refusal> {
         cipher.require_symmetric()?;
         let blob = decoded(&self.input.ciphertext_blob, CIPHERTEXT_BYTES_MAX)?;

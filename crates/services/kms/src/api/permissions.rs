@@ -1,4 +1,4 @@
-//! The rights that each operation needs.
+//! The permissions that each operation needs.
 
 use quorate_wire::access::Need;
 use quorate_wire::access::keys;
@@ -69,7 +69,7 @@ impl Request<'_> {
         }])
     }
 
-    /// A key that does not exist is judged by its name, so that a caller without rights is refused either way.
+    /// A key that does not exist is authorized by its name, so that a caller without permissions is refused either way.
     fn need(&self, operation: &str, name: Option<&str>) -> Result<Need, Refusal> {
         let name = name.unwrap_or("*");
         match self.any_key(name) {
@@ -134,7 +134,7 @@ impl Request<'_> {
             ))
     }
 
-    /// On the alias, on the key that it leaves, and on the key that it goes to.
+    /// The permissions needed on the alias, on its old key and on its new key.
     fn alias_needs(&self, action: String) -> Result<Vec<Need>, Refusal> {
         let alias = self.input.alias_name.text();
         let mut needs = vec![Need::new(action, self.arn(alias.unwrap_or("alias/*")))];

@@ -1,4 +1,4 @@
-//! One call: its members, the key that it names, and the page that it asks for.
+//! One call: its request parameters, the key that it names, and the page that it asks for.
 
 use quorate_wire::frame::{Member, Pager, Refusal, Reply};
 use serde_json::{Value, json};
@@ -127,7 +127,7 @@ impl Request<'_> {
     pub(super) fn living_key(&self, member: &Member<String>) -> Result<Stored<KmsKey>, Refusal> {
         let key = self.key_by_id(member)?;
         match key.record.state {
-            // Terraform goes by these words.
+            // Terraform matches this message.
             KeyState::PendingDeletion(_) => {
                 Err(invalid_state(&key.record.arn, "is pending deletion"))
             }

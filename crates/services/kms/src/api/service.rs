@@ -17,7 +17,7 @@ use crate::api::model::{Input, Op};
 use crate::key::{KeyState, KmsKey};
 use crate::names::find;
 
-/// The largest member is a policy of 32 KiB, which JSON may escape.
+/// The largest request parameter is a policy of 32 KiB, which JSON may escape.
 const BODY_BYTES_MAX: usize = 256 << 10;
 
 /// KMS, in all regions that this gateway serves.

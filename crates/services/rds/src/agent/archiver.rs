@@ -1,9 +1,10 @@
-//! Archives the log of the engine that leads here: what it has logged since the last look, as one file of the archive.
+//! Archives the local primary's WAL or binlog. The log written since the last poll becomes one file of the archive.
 //!
 //! Invariants
-//! - A run takes the backup on in the catalog before it stores anything; from then on no file of an earlier run counts.
+//! - A run claims the backup in the catalog before it stores anything; from then on no file of an earlier run counts.
 //! - A file counts once the catalog says so, after it was stored; the next one follows it without a gap.
-//! - What an engine keeps for the archive has a bound: an archive that takes nothing for long ends the chain, with its reason.
+//! - An engine retains a bounded amount of log for the archive. If archiving fails for long, the chain ends, and the reason is
+//!   recorded.
 
 use std::convert::Infallible;
 use std::fs;
@@ -31,7 +32,7 @@ use crate::model::{
     Archiver, EventCategory, Instance, InstanceBackup, LogOffset, LogPlace, Snapshot, resource_id,
 };
 
-/// Time between two looks at what was logged.
+/// The polling interval for new log.
 const POLL_EVERY: Duration = Duration::from_secs(5);
 /// Pause after a failure.
 const PAUSE: Duration = Duration::from_secs(10);
@@ -39,7 +40,7 @@ const PAUSE: Duration = Duration::from_secs(10);
 const PAUSE_AFTER_GAP: Duration = Duration::from_secs(1);
 /// How many files a folder of the archive has: old log goes by folders.
 const FOLDER_FILES_MAX: u64 = 512;
-/// How far the archive may be behind before what it lacks is given up.
+/// The archiving lag at which the unarchived log is given up.
 const BEHIND_BYTES_MAX: u64 = 1 << 30;
 
 /// The archiving of one engine's log. Ends when it is dropped.
@@ -70,7 +71,7 @@ enum ArchiverError {
 }
 
 impl ArchiverError {
-    /// Whether what follows in the log cannot be had any more.
+    /// Whether the next part of the log is no longer available.
     fn is_gap(&self) -> bool {
         matches!(
             self,
@@ -117,7 +118,7 @@ struct LogSource {
 }
 
 impl Member {
-    /// The moment before which all of the instance's log is archived; none where no archive waits for it.
+    /// The time before which all of the instance's log is archived; none where no archive waits for it.
     pub(super) fn archived_until(&self) -> Result<Option<UnixMillis>, CatalogError> {
         let chains = self
             .backup()?
@@ -192,7 +193,7 @@ impl Member {
 }
 
 impl Run {
-    /// Goes on where `backup`, which this archiver has taken on, says that the log is archived, or begins a chain where it says nothing.
+    /// Resumes from the archived position in `backup`, which this archiver has claimed, or begins a chain if there is none.
     async fn begin(
         host: &Arc<AgentHost>,
         archive: &Archive,
@@ -281,7 +282,7 @@ impl Run {
         Ok(())
     }
 
-    /// Archives what was logged since the last look.
+    /// Archives what was logged since the last poll.
     async fn poll(&mut self) -> Result<(), ArchiverError> {
         let now = UnixMillis::now();
         let ended = self.source.server.ended(&self.source.copy).await?;
@@ -372,10 +373,10 @@ impl Run {
             .archive
             .store_file(&run.file(file.number).parse()?, &self.scratch)
             .await;
-        // The next one is written anew; a leftover costs its room alone.
+        // The next one is written anew; a leftover only costs disk space.
         fs::remove_file(&self.scratch).map_err(EngineError::io("remove a piece of the log"))?;
         match stored {
-            // An answer was lost: the name is this run's alone.
+            // If the object exists, an earlier reply was lost: only this run uses the name.
             Ok(_) | Err(ArchiveError::AlreadyThere { .. }) => {}
             Err(e) => return Err(e.into()),
         }
@@ -399,7 +400,7 @@ impl Run {
         Ok(is_behind)
     }
 
-    /// Writes what `change` makes of the record; an error once this run was overruled.
+    /// Applies `change` to the backup's record. Fails once this run has been superseded.
     async fn tell(
         &self,
         change: impl Fn(&mut InstanceBackup) -> bool,
@@ -411,7 +412,7 @@ impl Run {
     }
 }
 
-/// Writes what `change` makes of an instance's backup, from nothing where there is none.
+/// Applies `change` to an instance's backup record, creating it if there is none.
 async fn write(
     host: &AgentHost,
     resource_id: &str,

@@ -125,7 +125,7 @@ impl Assignment {
             .map_err(|e| StepError::Configuration(e.to_string()))
     }
 
-    /// Tells an event of the instance.
+    /// Emits an event of the instance.
     pub(crate) async fn tell(
         &self,
         host: &AgentHost,
@@ -150,8 +150,8 @@ impl Assignment {
         upstream_of(followed)
     }
 
-    /// Changes the instance's record, the endpoint with it where the target follows from the record, and tells an
-    /// event when something changed. Reads anew and tries again when another writer came first.
+    /// Changes the instance's record, the endpoint with it where the target follows from the record, and emits an event when
+    /// something changed. Rereads and retries on a write conflict.
     pub(crate) async fn change(
         &self,
         host: &AgentHost,
@@ -161,8 +161,8 @@ impl Assignment {
         self.write(host, told, false, change).await
     }
 
-    /// Writes the record as it is: every conditional write that was decided earlier, by an earlier life of this node
-    /// too, fails from here on.
+    /// Rewrites the record unchanged. This fences all conditional writes that were decided earlier, also by an earlier
+    /// incarnation of this node.
     pub(crate) async fn claim(&self, host: &AgentHost) -> Result<(), StepError> {
         self.write(host, None, true, |_| {}).await
     }

@@ -1,7 +1,7 @@
 //! Cancel requests, handed on only where they do no harm.
 //!
-//! A backend that is cancelled while it waits for its standby reports success although only the primary has the
-//! commit. So the relay does not pass cancel requests through: it asks the node, which looks at the backend first.
+//! A backend that is cancelled while it waits for its standby reports success although only the primary has the commit. So the
+//! relay does not pass cancel requests through: it asks the node, which checks the backend first.
 
 use std::sync::Arc;
 

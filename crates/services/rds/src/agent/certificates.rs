@@ -16,14 +16,15 @@ const DOING: &str = "make a certificate";
 /// Keeps a member's certificates up to date while replicas come and go.
 #[derive(Default)]
 pub struct Certificates {
-    /// The facts of the last look. The files, and a server that has started since, are at least as new.
+    /// The facts of the last poll. The files, and a server that has started since, are at least as new.
     current: Option<Trust>,
-    /// The directory's revision at the last look: a new host adds a name.
+    /// The directory's revision at the last poll: a new host adds a name.
     directory: Option<Revision>,
 }
 
 impl Certificates {
-    /// Call it in each look, before a server may start. A failure is logged and tried again: it must not hold up a failover.
+    /// Refreshes the certificates. Call it at each poll, before a server may start. A failure is logged and tried again: it must
+    /// not hold up a failover.
     pub async fn keep(
         &mut self,
         host: &AgentHost,

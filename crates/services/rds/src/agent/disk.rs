@@ -34,7 +34,7 @@ pub fn disk_of(path: &Path) -> Option<Disk> {
 }
 
 impl Member {
-    /// Whether a follower reports its disk as full. A standby does so if it has no room to lead.
+    /// Whether a follower reports its disk as full. A standby does so if it has no space to lead.
     pub(super) fn follower_lacks_space(&self, facts: &MemberFacts) -> bool {
         if facts.is_replica {
             return self.data.is_disk_full;
@@ -50,7 +50,7 @@ impl Member {
         facts: &MemberFacts,
         step: &MemberStep,
     ) -> Result<bool, StepError> {
-        // A rewind that runs out of room leaves a copy that cannot be used, and a fresh one needs room beside it.
+        // A rewind that runs out of space leaves a copy that cannot be used, and a fresh one needs space beside it.
         let rewinds = matches!(step, MemberStep::Realign(_));
         let receives = !facts.leads
             && facts.upstream.is_some()

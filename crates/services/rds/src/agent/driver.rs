@@ -1,4 +1,4 @@
-//! The driver of one member: looks, asks what is next, does it, until the member is gone.
+//! The reconcile loop of one member: reads the state, decides the next step and executes it, until the member is gone.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::decide::member::{MemberFacts, MemberStep, decide_member};
 use crate::events::instance_event;
 use crate::model::{EngineState, EventCategory, MemberReport, Status, reported_name};
 
-/// How long engines have to stop in order when the node stops.
+/// How long engines have to shut down cleanly when the node stops.
 const NODE_STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Why a step was not done. It is tried again.
@@ -65,7 +65,7 @@ impl Driven for Member {
     type Error = StepError;
 
     async fn poll(&mut self) -> Result<Progress, StepError> {
-        // A look that ends before its step gives up its place in the queue.
+        // An iteration that returns before its step gives up its place in the queue.
         let mut turn = self.turn.take();
         self.encrypted_folder.unlock().await?;
         self.notice_exit();
@@ -93,7 +93,7 @@ impl Driven for Member {
         self.keep_folder(&assignment).await?;
         let step = decide_member(&facts);
         if !matches!(step, MemberStep::Supervise | MemberStep::Upgrade) {
-            // Something else has become of the data that it was for.
+            // The data has changed state, so the pending upgrade no longer applies.
             self.upgrading = None;
         }
         // No commit waits for the second standby, so its readers may finish.
@@ -109,7 +109,7 @@ impl Driven for Member {
             self.report_state(EngineState::Building, &facts, Some(QUEUED));
             return Ok(Progress::Waiting);
         }
-        // A step that goes on for long is told once.
+        // A long-running step is logged only once.
         let is_news = self.last_step.as_ref() != Some(&step);
         if is_news && !matches!(step, MemberStep::Supervise | MemberStep::Wait(_)) {
             tracing::info!(instance = %assignment.id(), ?step, epoch = %facts.own.epoch, "member");
@@ -130,7 +130,7 @@ impl Driven for Member {
     }
 
     async fn woken(&mut self, after_failure: bool) {
-        // A step that failed does not hang on the lease, which is renewed more often than it is worth trying again.
+        // After a failure, do not wake on lease renewals: they are too frequent for retries.
 
         let may_hang_on_lease = !after_failure && self.engine.is_none();
         let exited = async {
@@ -201,7 +201,7 @@ impl Member {
         }
     }
 
-    /// Keeps the folder's seal and certificates as the catalog says.
+    /// Reconciles the folder's encryption and certificates with the catalog.
     async fn keep_folder(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         let host = &self.host;
         if assignment.instance().settings.storage_encrypted {
@@ -230,7 +230,7 @@ impl Member {
     }
 }
 
-/// The kind of turn that a step needs, if it is heavy.
+/// The kind of permit that a step needs, if it is heavy.
 fn work_of(step: &MemberStep, facts: &MemberFacts) -> Option<Work> {
     match step {
         // Commits wait for a standby in sync, and its primary gives it up if it is late.

@@ -84,7 +84,7 @@ pub(crate) trait InstanceEngine: Sync {
         from: &UpstreamFacts,
     ) -> Result<Progress, StepError>;
 
-    /// Has a copy follow a primary whose history has parted from its own.
+    /// Has a copy follow a primary whose history has diverged from its own.
     async fn realign(
         &self,
         member: &mut Member,
@@ -109,8 +109,8 @@ pub(crate) trait InstanceEngine: Sync {
         place: &MemberPaths,
     ) -> Result<(), StepError>;
 
-    /// Brings the copy at `place` to the moment that `log` names, or to that of checksums which were taken before it. A server of
-    /// its own does it, which no client reaches.
+    /// Replays the copy at `place` to the point in time that `log` names, or to that of checksums taken before it. It uses a
+    /// separate server that clients cannot reach.
     async fn replay(
         &self,
         member: &Member,
@@ -143,7 +143,7 @@ pub(crate) trait InstanceServer: SqlServer {
     /// Adapts the roles to the major version that the data was brought to.
     async fn renew_roles(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
 
-    /// Makes what others need to follow a new primary.
+    /// Prepares a new primary to accept replicas.
     async fn admit_followers(
         &self,
         member: &Member,

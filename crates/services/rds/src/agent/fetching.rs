@@ -1,4 +1,4 @@
-//! A snapshot's way from the archive into a folder that a server can start on.
+//! Fetches a snapshot from the archive into a folder that a server can start on.
 
 use std::fs;
 
@@ -17,7 +17,7 @@ use crate::model::{Restore, SnapshotObject};
 use crate::packs;
 
 impl Member {
-    /// Lays down the data that a new instance begins with.
+    /// Restores the initial data of a new instance.
     pub(crate) async fn lay_down(
         &self,
         assignment: &Assignment,

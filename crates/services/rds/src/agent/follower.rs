@@ -1,4 +1,4 @@
-//! Looking after an engine that follows: a standby, or the engine of a read replica.
+//! Supervision of an engine that follows: a standby, or the engine of a read replica.
 
 use quorate_control::Progress;
 

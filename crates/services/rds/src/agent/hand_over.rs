@@ -24,7 +24,7 @@ fn is_planned(instance: &Instance) -> bool {
     failover.is_some_and(|failover| failover.is_planned)
 }
 
-/// Has a primary that was replaced by plan go on sending for a moment. The caller ends it.
+/// Lets the old primary of a planned failover keep streaming briefly. The caller stops it.
 pub(super) async fn send_rest(instance: &Instance, server: &Server) -> Result<(), EngineError> {
     if is_planned(instance) {
         server.send_rest(SENDING).await?;

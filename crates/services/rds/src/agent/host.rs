@@ -1,4 +1,4 @@
-//! The environment of an agent: its node, the engines found on its host, its way to the catalog.
+//! The environment of an agent: its node, the engines found on its host, its catalog client.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -44,7 +44,7 @@ pub struct AgentConfig {
     pub storage_gib_bytes: u64,
 }
 
-/// The agent's surroundings.
+/// The agent's shared dependencies.
 pub struct AgentHost {
     /// Its configuration.
     pub config: AgentConfig,
@@ -67,11 +67,11 @@ pub struct AgentHost {
     installs: RwLock<Arc<Installs>>,
     /// Where snapshots are; none where this node has no archive that it can use.
     pub(crate) archive: Option<Archive>,
-    /// Where engines ask about tokens; none where nobody answers.
+    /// The service with which engines verify IAM tokens; none if it is unavailable.
     pub(crate) logins: Option<Logins>,
-    /// The way to other nodes.
+    /// The RPC client for other nodes.
     pub(crate) caller: Arc<Caller>,
-    /// The ways to other regions.
+    /// The links to other regions.
     pub links: Arc<Links>,
     /// The recorder of the node's metrics.
     pub recorder: Recorder,
@@ -80,7 +80,7 @@ pub struct AgentHost {
 }
 
 impl AgentHost {
-    /// Puts an agent's surroundings together.
+    /// Creates the agent's shared state.
     #[must_use]
     pub fn new(
         config: AgentConfig,
@@ -124,7 +124,7 @@ impl AgentHost {
         AgentHost { recorder, ..self }
     }
 
-    /// With somebody to ask about tokens.
+    /// Sets the service that verifies IAM tokens.
     #[must_use]
     pub fn with_logins(self, logins: Logins) -> AgentHost {
         let logins = Some(logins);
@@ -148,7 +148,7 @@ impl AgentHost {
         self.servers().get(resource_id).cloned()
     }
 
-    /// The engines that are on the host at this moment.
+    /// The engines that are currently installed on the host.
     pub(crate) fn installs(&self) -> Arc<Installs> {
         self.installs.read().expect(UNBROKEN).clone()
     }
@@ -156,7 +156,7 @@ impl AgentHost {
     /// Takes note of engines that have come or gone, and tells the catalog. Servers that run go on with theirs.
     ///
     /// # Errors
-    /// As the catalog: it was not told then.
+    /// The catalog could not be updated.
     pub async fn take_installs(&self, installs: Installs) -> Result<(), CatalogError> {
         *self.installs.write().expect(UNBROKEN) = Arc::new(installs);
         self.register().await

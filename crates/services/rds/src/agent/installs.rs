@@ -32,7 +32,7 @@ impl Installs {
         self.postgres.iter().map(missing).collect()
     }
 
-    /// The versions of PostgreSQL whose servers cannot ask about tokens, with the reason.
+    /// The versions of PostgreSQL whose servers cannot verify IAM tokens, with the reason.
     fn postgres_without_tokens(&self) -> impl Iterator<Item = (String, String)> {
         let all = self.postgres.iter();
         all.filter_map(|install| Some((install.version().to_string(), install.lacks_tokens()?)))
@@ -61,7 +61,7 @@ impl AgentHost {
     /// Tells the catalog which engines this host has.
     ///
     /// # Errors
-    /// As the catalog.
+    /// The catalog could not be updated.
     pub(crate) async fn register(&self) -> Result<(), CatalogError> {
         let installs = self.installs();
         let (without_tokens, without_aurora_tables) = self.lacks_of_mysql(&installs).await;

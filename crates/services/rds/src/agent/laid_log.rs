@@ -30,14 +30,15 @@ pub(super) enum Layout<'a> {
 pub(super) struct Laid {
     /// The legs of a binary log.
     pub(super) legs: Vec<BinlogLeg>,
-    /// Whether it has a transaction of after the moment.
+    /// Whether it has a transaction later than the restore target.
     pub(super) goes_beyond: bool,
     /// The last file, and how much of it is there.
     end: Option<(PathBuf, u64)>,
 }
 
-/// Lays an archived log down: up to the first piece with a transaction of after the moment, and one further where another leader
-/// goes on, as that says what of the log before counts. `scratch` is a folder for the piece that is being read.
+/// Writes an archived log to disk, up to the first piece with a transaction past the restore target. If another primary continues
+/// there, one more piece follows, because it says how much of the earlier log is valid. `scratch` is a folder for the piece being
+/// read.
 pub(super) async fn lay_log(
     archive: &Archive,
     log: &RestoreLog,
@@ -57,7 +58,8 @@ pub(super) async fn lay_log(
                 return Err(SnapshotError::Misplaced(name));
             }
             let is_last = laid.goes_beyond;
-            // MariaDB logs when a statement began. One that ran past the moment is told by the piece that it came in.
+            // MariaDB logs a statement's start time. One that ran past the restore target is recognized by the piece that
+            // contains it.
             let is_all_later = matches!(layout, Layout::Binlog(_))
                 && header
                     .follows
@@ -124,7 +126,7 @@ impl Laid {
         }
     }
 
-    /// All that is laid down so far was archived before the moment.
+    /// Records that all log written so far was archived before the restore target.
     fn note_all_early(&mut self) {
         let files = self.legs.iter_mut().flat_map(|leg| &mut leg.files);
         for file in files.rev().take_while(|file| file.early_bytes != u64::MAX) {

@@ -1,4 +1,4 @@
-//! Looking after an engine that leads.
+//! Supervision of a primary.
 
 use quorate_control::Progress;
 use quorate_engines::{SettingsTaken, SqlServer};
@@ -15,7 +15,7 @@ use crate::model::{
 use crate::proxies::Interruption;
 
 impl Member {
-    /// One round: serve, keep slots, parameters and credentials as asked, keep in step with the standby.
+    /// One round: serve, keep slots, parameters and credentials as asked, keep in sync with the standby.
     pub(crate) async fn supervise_leader(
         &mut self,
         assignment: &Assignment,

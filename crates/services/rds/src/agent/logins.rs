@@ -1,4 +1,4 @@
-//! Users that come in with a token in place of a password: this node says to its engines whether one holds.
+//! IAM database authentication: this node verifies login tokens for its engines.
 //!
 //! Engines ask their own node, whichever way a connection came to them. The catalog's view here says all that there is to know:
 //! whether the instance offers this, where its endpoints are, which access keys there are. So it works on after a failover, and
@@ -22,7 +22,7 @@ use crate::agent::logins::ways::Ways;
 /// The first version of PostgreSQL in which whoever makes a role is its member.
 const MAKERS_ARE_MEMBERS_SINCE: u32 = 16;
 
-/// Where a node's engines ask about tokens, and what it goes by.
+/// The service with which a node's engines verify IAM tokens, and its configuration.
 pub struct Logins {
     desk: LoginDesk,
     /// Where gateways offer the endpoints that have no address of their own.
@@ -33,7 +33,7 @@ pub struct Logins {
 }
 
 impl Logins {
-    /// Opens the place where engines that run as `account` ask.
+    /// Opens the token verification port for engines that run as `account`.
     ///
     /// # Errors
     /// [`EngineError::Io`] when loopback has no port for it.
@@ -56,7 +56,7 @@ impl Logins {
 }
 
 impl AgentHost {
-    /// How a PostgreSQL of this version finds out about tokens. `member` is the resource id of the one that wants to know.
+    /// The IAM token configuration for a PostgreSQL of this version. `member` is the server's resource id.
     #[must_use]
     pub fn token_logins(
         &self,
@@ -79,7 +79,7 @@ impl AgentHost {
         }
     }
 
-    /// Where the member with this resource id asks about tokens; none where nobody answers.
+    /// The address at which the member with this resource id verifies IAM tokens; none if that service is unavailable.
     #[must_use]
     pub fn token_desk(&self, member: &str) -> Option<DeskAddress> {
         let logins = self.logins.as_ref()?;
@@ -89,7 +89,7 @@ impl AgentHost {
         })
     }
 
-    /// Answers this node's engines about tokens for as long as it is polled.
+    /// Verifies IAM tokens for this node's engines. Runs until dropped.
     pub async fn answer_logins(self: Arc<Self>) {
         let Some(logins) = &self.logins else { return };
         let host = self.clone();

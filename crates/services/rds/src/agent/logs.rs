@@ -1,4 +1,4 @@
-//! The log files of the engines on this node: told and read for the API, and kept within bounds.
+//! The log files of the engines on this node: listed and read for the API, and kept within bounds.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ use crate::logs::{
     LOGS_METHOD, LogAnswer, LogFile, LogMark, LogOwner, LogPiece, LogPosition, LogQuestion,
 };
 
-/// Time between two looks at how long logs are. There is one when an hour begins, too.
+/// The interval between checks of the logs' sizes. A check also runs at the start of each hour.
 const KEEP_EVERY: Duration = Duration::from_secs(5);
 const HOUR_MS: u64 = 3_600_000;
 /// Lines that are given where nobody says how many, nor from where on: as many as RDS gives.
@@ -76,7 +76,7 @@ pub(crate) fn answer(
     })
 }
 
-/// What RDS calls it.
+/// The log file's name in the RDS API.
 fn name_of(log: EngineLog, part: &LogStretch) -> String {
     let name = match log {
         EngineLog::Postgres => "error/postgresql.log",
@@ -157,7 +157,7 @@ pub(crate) async fn keep(host: &AgentHost) {
     }
 }
 
-/// Looks at the logs of all members in a folder once; those that could not be kept.
+/// Runs log maintenance once for all members in a folder. Returns those for which it failed.
 fn keep_all(members: &Path, account: &EngineAccount) -> Vec<(PathBuf, EngineError)> {
     let now = UnixMillis::now();
     // The folder is made by the agent that runs its members.

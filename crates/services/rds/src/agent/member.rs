@@ -1,4 +1,4 @@
-//! One member as its agent holds it: folder, engine, and what was noticed of both.
+//! The agent's state for one member: its folder, its engine, and observations of both.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -113,7 +113,7 @@ impl Drop for Engine {
     }
 }
 
-/// A member and what its driver keeps in mind between two looks.
+/// A member, with the state that its driver keeps between polls.
 pub(crate) struct Member {
     pub(crate) host: Arc<AgentHost>,
     pub(crate) resource_id: String,
@@ -125,7 +125,7 @@ pub(crate) struct Member {
     pub(crate) lease: watch::Receiver<Option<Instant>>,
     /// The engine ended by itself since it was last started.
     pub(crate) crashed: bool,
-    /// Why the last start failed for want of room.
+    /// Whether the last start failed for lack of disk space.
     pub(crate) storage_full: bool,
     pub(crate) data: DataWatch,
     quota: Option<Quota>,
@@ -136,14 +136,14 @@ pub(crate) struct Member {
     pub(crate) mirroring: Mirroring,
     /// A copy that is to replace the present one.
     pub(crate) fresh: Option<Growing>,
-    /// The way to a replica's source in another region.
+    /// The relay to a replica's source in another region.
     pub(crate) relay: Option<crate::regions::Relay>,
     /// A snapshot that is being taken.
     pub(crate) taking: Option<Taking>,
     /// An upgrade to another major version that is under way here, and what is left of one.
     pub(crate) upgrading: Option<Upgrading>,
     pub(crate) analyzing: Option<Analyzing>,
-    /// Rings when one of these is over.
+    /// Notified when a background copy, snapshot or upgrade step finishes.
     pub(crate) grown: Arc<Notify>,
     pub(crate) tries: Tries,
     /// Whether the copy that is being made has had its event.
@@ -152,7 +152,7 @@ pub(crate) struct Member {
     pub(crate) last_step: Option<MemberStep>,
     /// Its place in the node's queue, during a heavy step.
     pub(crate) turn: Option<Turn>,
-    /// The same for its next snapshot.
+    /// Its place in the node's queue for its next snapshot.
     pub(crate) snapshot_turn: Option<Turn>,
     /// The catalog's keys that its driver watches.
     pub(crate) inputs: Vec<String>,
@@ -260,7 +260,7 @@ impl Member {
         self.sync = SyncWatch::default();
     }
 
-    /// Sends what is seen of the member with the next renewal; at once when it cannot wait.
+    /// Sends the member's report with the next lease renewal, or at once if it is urgent.
     pub(crate) fn tell(&mut self, report: MemberReport) {
         let old = &self.report;
         let urgent = (report.engine, report.epoch) != (old.engine, old.epoch)

@@ -48,8 +48,8 @@ pub(crate) fn free_port(ip: IpAddr) -> Option<SocketAddr> {
 }
 
 impl Member {
-    /// Writes where the engine listens, when the catalog has it otherwise. Looked at in every round: the write at the
-    /// start may have failed, and whoever has no address is followed by nobody.
+    /// Writes where the engine listens, when the catalog has it otherwise. Checked in every round: the write at the start may
+    /// have failed, and no replica can follow an engine without an address.
     pub(crate) async fn note_address(
         &self,
         assignment: &Assignment,
@@ -75,7 +75,7 @@ impl Member {
         listen_address(&self.host, known)
     }
 
-    /// The way to an upstream: through the slot that is this member's there.
+    /// The connection settings for an upstream, with this member's replication slot.
     pub(crate) fn upstream(&self, instance: &Instance, facts: &UpstreamFacts) -> Upstream {
         let own_instance = facts.lineage.resource_id == self.resource_id;
         let slot = if own_instance {
@@ -99,7 +99,7 @@ impl Member {
         }
     }
 
-    /// An upstream that is nobody's: a follower that is about to be promoted has it.
+    /// A placeholder upstream, for a follower that is about to be promoted.
     pub(crate) fn no_upstream(&self) -> Upstream {
         Upstream {
             host: self.host.config.engine_ip.to_string(),
@@ -136,7 +136,7 @@ impl Member {
         }
     }
 
-    /// How the engine finds out about tokens.
+    /// The engine's IAM token configuration.
     pub(crate) fn token_logins(
         &self,
         instance: &Instance,
@@ -157,7 +157,7 @@ impl Member {
         self.prepare_place(&self.paths)
     }
 
-    /// The same for a copy inside the member's folder.
+    /// Prepares the folder and certificates of a copy inside the member's folder.
     pub(crate) fn prepare_place(&self, place: &MemberPaths) -> Result<(), EngineError> {
         prepare_folder(&self.host, place, &self.resource_id)
     }

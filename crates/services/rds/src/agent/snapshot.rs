@@ -23,7 +23,7 @@ use crate::packs::PacksError;
 /// How often a snapshot is tried before it has failed.
 const FAILURES_MAX: u32 = 3;
 
-/// Why a snapshot was not taken, or not laid down.
+/// Why a snapshot was not taken, or not restored.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SnapshotError {
     #[error(transparent)]
@@ -90,7 +90,7 @@ impl Member {
         let next = waiting
             .into_iter()
             .min_by_key(|snapshot| snapshot.record.created_at);
-        // A seed is part of its follower's turn.
+        // A seed runs under its follower's permit.
         let work = next
             .as_ref()
             .filter(|next| next.record.replica.is_none())
@@ -129,7 +129,7 @@ impl Member {
             true => self.paths.prepare_passage(&self.host.account)?,
             false => self.paths.prepare_image(&self.host.account)?,
         };
-        // Looked at before the copy begins: log of before that is not needed.
+        // Read the backup before the copy begins: earlier log is not needed.
         let backup = self.host.catalog.view().read(&self.resource_id);
         let backup: Option<Stored<InstanceBackup>> = backup.map_err(SnapshotError::Catalog)?;
         let backup = backup.map(|backup| backup.record).unwrap_or_default();

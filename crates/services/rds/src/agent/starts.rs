@@ -1,7 +1,7 @@
 //! Starting an engine that may refuse to.
 //!
 //! A parameter of the group that keeps the engine from starting is found by starting without it: the instance serves, and an
-//! event says what is wrong. An engine that does not start for another reason is tried with growing pauses.
+//! event says what is wrong. An engine that does not start for another reason is retried with backoff.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::withheld::Withheld;
 
 /// How long an engine may take to recover and accept connections.
 pub(super) const START_TIMEOUT: Duration = Duration::from_secs(600);
-/// First and longest pause between two tries.
+/// The minimum and maximum backoff between attempts.
 const REST_MIN: Duration = Duration::from_millis(250);
 const REST_MAX: Duration = Duration::from_secs(60);
 /// How long an engine may fail to come up before the instance has failed: a full disk or a taken port may pass.
@@ -29,7 +29,7 @@ const FAILED_AFTER: Duration = Duration::from_secs(8);
 /// The failed starts of an engine that does not come up, or only without some parameters.
 #[derive(Debug, Default)]
 pub(crate) struct Starts {
-    /// The configuration that was tried: another wish is tried at once.
+    /// The configuration that was tried. A changed one is tried without backoff.
     tried: String,
     since: Option<Instant>,
     pause: Duration,
@@ -49,7 +49,7 @@ pub(crate) struct Start {
 }
 
 impl Starts {
-    /// Whether the next try is not due yet.
+    /// Whether the backoff before the next attempt is still running.
     pub(crate) fn rests(&self, assignment: &Assignment) -> bool {
         let is_due = self.rest_until.is_none_or(|until| Instant::now() >= until);
         !is_due && self.tried == wish(assignment.instance(), assignment.group.as_ref())
@@ -173,7 +173,7 @@ impl Member {
         let message = format!("The DB instance does not start: {}", error.reason());
         let told = Some((message.as_str(), EventCategory::Failure));
         if let Err(e) = self.set_state(&assignment, MemberState::Failed, told).await {
-            // The next try that fails says it.
+            // The next failure retries the report.
             tracing::warn!(instance = %assignment.id(), error = %e, "a failure was not recorded");
         }
     }

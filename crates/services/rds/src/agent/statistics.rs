@@ -21,7 +21,7 @@ impl Drop for Analyzing {
 }
 
 impl Analyzing {
-    /// Begins. `done` rings at the end.
+    /// Starts gathering statistics. `done` is notified at the end.
     #[must_use]
     pub fn begin(server: Arc<dyn SqlServer>, done: Arc<Notify>) -> Analyzing {
         Analyzing(tokio::spawn(async move {
@@ -47,7 +47,7 @@ impl Analyzing {
 }
 
 impl Member {
-    /// Has statistics gathered after an upgrade, while clients work; from the start again when that is cut short.
+    /// Gathers statistics after an upgrade while clients work, and starts over if interrupted.
     pub(super) async fn keep_statistics(
         &mut self,
         assignment: &Assignment,

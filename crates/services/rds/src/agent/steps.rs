@@ -1,4 +1,4 @@
-//! The steps of a member, one function each. Each may be cut short anywhere and done again.
+//! The steps of a member, one function each. Each may be interrupted anywhere and retried.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use crate::model::{
     Desired, EngineState, EventCategory, Instance, MemberReport, MemberState, Order, Takeover,
 };
 
-/// How long an engine may take to stop in order.
+/// The timeout for an engine's clean shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Member {
@@ -48,8 +48,7 @@ impl Member {
             MemberStep::Realign(upstream) => {
                 engine.realign(self, assignment, facts, &upstream).await?
             }
-            // A copy that no server starts on may have gone on where its source's successor did not: it is made anew like one
-            // that gets no stream.
+            // A copy on which no server starts may have diverged from its new source. It is rebuilt, like one that cannot stream.
             MemberStep::StartFollower(Some(_)) if self.starts.rests(assignment) => {
                 return engine.watch_unstarted(self, assignment, facts).await;
             }
@@ -138,7 +137,7 @@ impl Member {
         if let Some(engine) = self.engine.as_ref().filter(|engine| engine.leads) {
             send_rest(assignment.instance(), &engine.server).await?;
         }
-        // A leader that was replaced has nothing left to say; one that is stopped on request says it all.
+        // A replaced primary is stopped at once; one that is stopped on request shuts down cleanly.
         let mode = if facts.desired == Desired::Running {
             StopMode::Immediate
         } else {
@@ -269,8 +268,8 @@ impl Member {
         if self.mark_if_behind(assignment).await? {
             return Ok(());
         }
-        // A leader is started on the newest word of the catalog only, and after what an earlier life of this node still
-        // had on its way: a late "in sync" must not meet an engine that does not wait.
+        // Start a primary only on the newest record, and after fencing the writes in flight from this node's earlier incarnation.
+        // A late "in sync" must not apply to an engine that does not wait for its standby.
         if assignment
             .engine()
             .waits_from_start(self, assignment)
@@ -302,7 +301,7 @@ impl Member {
         Ok(())
     }
 
-    /// Writes that the standby is not in sync. As [`Look::claim`], this outdates what was decided before.
+    /// Writes that the standby is not in sync. As [`Assignment::claim`], this outdates what was decided before.
     async fn withdraw(
         &self,
         assignment: &Assignment,

@@ -17,7 +17,7 @@ use crate::decide::storage::{Allocation, LastHour};
 use crate::decide::temporary::TemporarySpace;
 use crate::model::DataReport;
 
-/// Measuring takes one part in so many of a core's time at most.
+/// Measuring takes at most 1/N of a core's time.
 const REST: u32 = 50;
 /// Nobody fills storage faster than this; what is free is measured again before it can be used up.
 const FILLED_BYTES_A_SECOND: u64 = 1 << 30;
@@ -64,7 +64,7 @@ pub(crate) struct DataWatch {
     /// When binary logs were last compared with the free storage, and whether users were told of a removal.
     pub(crate) logs_checked_at: Option<Instant>,
     pub(crate) has_told_purge: bool,
-    /// When clients were last told to, as a PostgreSQL has it.
+    /// When clients were last made read-only, by PostgreSQL's clock.
     pub(crate) told_at: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! What a standby of MySQL or MariaDB and the backups tell each other about the log that both apply.
+//! Shares findings of a suspect binlog between a MySQL or MariaDB standby and the backups, which both apply it.
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Stored, Txn};

@@ -22,10 +22,10 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The part of `standby_loss` that allows for a slow answer. A standby whose node has ended does not get it.
 const SLOW_ANSWER: Duration = Duration::from_secs(1);
 
-/// At most this much of the time before a look counts as silence: an idle primary is polled seldom.
+/// At most this much of the time before a poll counts as silence: an idle primary is polled seldom.
 const UNSEEN_MAX: Duration = Duration::from_millis(500);
 
-/// One life of a standby: a copy made afresh is another.
+/// One incarnation of a standby: a fresh copy starts another.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct StandbyLife {
     /// Its `application_name` in PostgreSQL.
@@ -43,14 +43,14 @@ impl StandbyLife {
     }
 }
 
-/// A primary's view of its standby at one moment.
+/// A snapshot of a primary's view of its standby.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Seen {
-    /// Grows with what the standby has; none while it is away.
+    /// A counter that grows with the standby's progress; none while it is disconnected.
     pub(crate) progress: Option<u64>,
-    /// Whether it has all that it should.
+    /// Whether it has caught up.
     pub(crate) has_all: bool,
-    /// Whether waiting for it costs no more than a moment.
+    /// Whether it is close enough that commits would wait only briefly for it.
     pub(crate) is_near: bool,
 }
 
@@ -66,7 +66,7 @@ pub(crate) struct SyncWatch {
     pub(crate) alone: u64,
     /// When it last had everything, or came further.
     well_at: Option<Instant>,
-    /// Whether that was at the last look.
+    /// Whether it had caught up or made progress at the last poll.
     pub(crate) is_well: bool,
 }
 
@@ -91,7 +91,7 @@ impl SyncWatch {
 }
 
 impl Member {
-    /// Takes the step that is due after a look at the standby. True when one was taken.
+    /// Takes the step that is due after a poll of the standby. True when one was taken.
     pub(crate) async fn keep_in_step(
         &mut self,
         assignment: &Assignment,
@@ -194,8 +194,8 @@ impl Member {
         Ok(())
     }
 
-    /// Writes whether the standby may be promoted, if the topology is still the one that was looked at. That it may not
-    /// is written even when the catalog says so already: a declaration still on its way fails after that.
+    /// Records whether the standby may be promoted, if the topology is unchanged. A negative is written even if the catalog
+    /// already has it, to fence a positive declaration that is still in flight.
     async fn declare(&self, assignment: &Assignment, in_sync: bool) -> Result<(), StepError> {
         let seen = assignment.instance().topology.clone();
         let node = self.host.config.node.clone();

@@ -20,7 +20,7 @@ use crate::model::{
     Trial,
 };
 
-/// Longest time between two looks at the catalog.
+/// The longest interval between polls of the catalog.
 const POLL_EVERY: Duration = Duration::from_secs(5);
 /// The folder beside the members' in which copies are tried.
 const FOLDER: &str = "trials";
@@ -75,7 +75,7 @@ pub(super) async fn run_trials(host: &Arc<AgentHost>) {
     }
 }
 
-/// Restores a backup aside, compares it, and looks through it.
+/// Restores a backup into a scratch folder, compares it with its source, and reads all of it.
 async fn try_restore(
     host: &Arc<AgentHost>,
     resource_id: &str,

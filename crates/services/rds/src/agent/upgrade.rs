@@ -8,8 +8,8 @@
 //! ```
 //!
 //! Invariants
-//! - The present data stays as it is until the catalog says that the copy counts.
-//! - What is cut short before that begins anew, from the check on; what is cut short after it is finished at the next look.
+//! - The present data stays as it is until the catalog commits the upgraded copy.
+//! - An upgrade that is interrupted before that restarts from the check. One interrupted after it is finished at the next poll.
 
 use quorate_base::UnixMillis;
 use quorate_control::{Progress, Stored};
@@ -35,7 +35,7 @@ impl Member {
         server: Server,
     ) -> Result<bool, StepError> {
         let Some(wanted) = &assignment.instance().upgrade else {
-            // A step that still runs goes on for a moment: its folder is removed before the next start.
+            // A step that still runs continues briefly: its folder is removed before the next start.
             let ended = self.upgrading.take().is_some_and(|it| it.is_idle());
             if ended {
                 self.paths.discard_upgrade()?;
@@ -122,7 +122,7 @@ impl Member {
         Ok((parameters, group))
     }
 
-    /// Stops the server, and has its data brought over.
+    /// Stops the server, and starts upgrading its data.
     async fn begin_change(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         let message = "The downtime started for the DB instance.";
         if let Some(upgrading) = &self.upgrading {
@@ -169,12 +169,12 @@ impl Member {
         let place = upgrading.place.clone();
         let began = upgrading.began;
         self.declare_upgraded(assignment, &place, began).await?;
-        // A record that has changed meanwhile is looked at again.
+        // A record that has changed meanwhile is read again.
         self.settle_upgrade().await?;
         Ok(Progress::Done)
     }
 
-    /// The moment from which on the copy counts. Does nothing when the record has changed so that the copy's marker does not fit.
+    /// The upgrade's commit point. Does nothing when the record has changed so that the copy's marker does not fit.
     async fn declare_upgraded(
         &self,
         assignment: &Assignment,
@@ -222,7 +222,7 @@ impl Member {
             .await
     }
 
-    /// Takes the copy if the newest record says that it counts. On a node that does not lead it is of no use.
+    /// Swaps in the upgraded copy if the newest record commits it. On a node that does not lead it is of no use.
     pub(super) async fn settle_upgrade(&mut self) -> Result<(), StepError> {
         let instances = self.host.catalog.list::<Instance>().await?;
         let mut instances = instances.iter().map(|stored| &stored.record);

@@ -1,4 +1,4 @@
-//! An upgrade that a node is at: what is done beside the engine that serves, and what while none does.
+//! An upgrade in progress on a node: its online check, and its offline conversion.
 
 use std::sync::Arc;
 
@@ -13,11 +13,11 @@ use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
 pub enum Phase {
     /// The copy's place is made, and the data checked, while its server runs.
     Checking,
-    /// It can be brought over.
+    /// The data has passed the compatibility check.
     Fit,
-    /// It is brought over, and no server runs.
+    /// The data is being upgraded, and no server runs.
     Changing,
-    /// The copy is whole.
+    /// The upgraded copy is complete.
     Whole,
 }
 
@@ -26,11 +26,11 @@ pub struct Upgrading {
     tool: Arc<dyn UpgradeTool>,
     /// Where the copy lies.
     pub place: MemberPaths,
-    /// The time that its transaction has, however often that is tried: numbers of copies may hang on it.
+    /// The timestamp of its transaction. It is the same on every retry, because the numbers of copies may derive from it.
     pub began: UnixMillis,
     phase: Phase,
     task: JoinHandle<Result<(), EngineError>>,
-    /// Rings when a step is over.
+    /// Notified when a step finishes.
     done: Arc<Notify>,
 }
 
@@ -67,7 +67,7 @@ impl Upgrading {
         matches!(self.phase, Phase::Changing | Phase::Whole)
     }
 
-    /// Whether the copy is not whole yet, and so cannot count.
+    /// Whether the copy is still incomplete, and so cannot be committed.
     #[must_use]
     pub fn grows(&self) -> bool {
         self.phase != Phase::Whole
@@ -79,10 +79,10 @@ impl Upgrading {
         self.task.is_finished()
     }
 
-    /// How far it is by now.
+    /// Polls the upgrade's current phase.
     ///
     /// # Errors
-    /// Why the data cannot be brought over, or was not.
+    /// Why the check or the upgrade failed.
     pub async fn poll(&mut self) -> Result<Phase, EngineError> {
         let next = match self.phase {
             Phase::Checking => Phase::Fit,
@@ -105,7 +105,7 @@ impl Upgrading {
         self.tool.before_stop().await
     }
 
-    /// Has the data brought over, on which no server runs any more.
+    /// Starts upgrading the data, whose server must be stopped.
     pub fn change(&mut self) {
         let tool = self.tool.clone();
         let done = self.done.clone();

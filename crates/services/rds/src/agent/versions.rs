@@ -1,7 +1,7 @@
 //! Which of this host's engines runs the data that is there.
 //!
-//! A host's own upgrades bring new versions, and replace programs under a running node. So the version is looked at again
-//! at each start, and the record follows what runs.
+//! A host's own upgrades bring new versions, and replace programs under a running node. So the version is checked again at each
+//! start, and the record follows what runs.
 
 use quorate_engines::EngineError;
 

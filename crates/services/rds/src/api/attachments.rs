@@ -12,7 +12,7 @@ use crate::model::{ActivityStream, AssociatedRole, Instance, Recorded, id_of_clu
 const ROLES_MAX: usize = 20;
 const TEXT_CHARS_MAX: usize = 2_048;
 
-/// The kind of resource that has roles. Its name is a part of members, elements and error codes.
+/// The kind of resource that has roles. Its name is a part of request parameters, elements and error codes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Owner {
     Instance,

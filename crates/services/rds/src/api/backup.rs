@@ -78,12 +78,12 @@ impl Backups {
         restorable_to(&log.record, &automated, days, UnixMillis::now())
     }
 
-    /// The last moment to which an instance can be restored.
+    /// An instance's latest restorable time.
     pub(crate) fn latest(&self, resource_id: &str, settings: &Settings) -> Option<UnixMillis> {
         self.window(resource_id, settings).map(|(_, latest)| latest)
     }
 
-    /// The first and the last moment to which an instance can be restored.
+    /// An instance's PITR window: its earliest and latest restorable times.
     pub(crate) fn window(
         &self,
         resource_id: &str,
@@ -95,7 +95,7 @@ impl Backups {
         Some((first.earliest, last.latest))
     }
 
-    /// The snapshot and log for a restore to a moment; to the latest one where none is given.
+    /// The snapshot and log for a restore to a point in time; to the latest one where none is given.
     fn restore(&self, source: &Source, to: Option<UnixMillis>) -> Result<Restore> {
         let id = &source.resource_id;
         let automated = automated_of(self.snapshots.indexed(id), id);

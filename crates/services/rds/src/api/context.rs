@@ -19,11 +19,11 @@ pub(crate) struct Context<'a> {
     pub(crate) account: &'a AccountId,
     /// The request's `Host` header.
     pub(crate) called: Option<&'a str>,
-    /// The request as the client sent it, for tables of members.
+    /// The request as the client sent it, for the tables of request parameters.
     pub(crate) request: Request<'a>,
-    /// Its members. Those of a request about a Multi-AZ DB cluster may have the names that DB instances use.
+    /// Its parameters. Those of a request about a Multi-AZ DB cluster may have the names that DB instances use.
     pub(crate) params: Params<'a>,
-    /// Whether the request is about a Multi-AZ DB cluster, put in the words of those about DB instances.
+    /// Whether the request is about a Multi-AZ DB cluster, translated into one about DB instances.
     pub(crate) of_cluster: bool,
 }
 
@@ -85,7 +85,7 @@ impl Context<'_> {
         }
     }
 
-    /// The table of the members of the instance or Multi-AZ DB cluster that the request is about.
+    /// The table of the request parameters of the instance or Multi-AZ DB cluster that the request is about.
     pub(crate) fn instance_members(&self) -> &'static Table {
         if self.of_cluster {
             &MULTI_AZ_CLUSTERS

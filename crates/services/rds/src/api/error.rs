@@ -98,12 +98,12 @@ pub(crate) type Result<T, E = RdsError> = std::result::Result<T, E>;
 /// The result of a handler: the content of its answer's result element, which is empty for actions that have none.
 pub(crate) type Reply = Result<Vec<Element>>;
 
-/// Refuses members that do not go together, or not with the resource.
+/// Refuses request parameters that conflict with each other or with the resource.
 pub(crate) fn refused<T>(why: impl Into<String>) -> Result<T> {
     Err(RdsError::InvalidCombination(why.into()))
 }
 
-/// Refuses the value of a member.
+/// Refuses the value of a request parameter.
 pub(crate) fn invalid<T>(why: impl Into<String>) -> Result<T> {
     Err(RdsError::InvalidValue(why.into()))
 }

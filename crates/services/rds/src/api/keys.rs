@@ -8,7 +8,7 @@ use crate::api::recorded::key_arn;
 use crate::model::Recorded;
 
 impl Context<'_> {
-    /// The name to store for the key in this member of the request.
+    /// The name to store for the key in this request parameter.
     pub(crate) fn bound_key(&self, member: &str) -> Result<Option<String>> {
         let bound = self
             .params

@@ -18,7 +18,7 @@ const UPGRADE: &str = "db-upgrade";
 /// A newer minor version that an instance's hosts offer.
 struct Offered {
     version: String,
-    /// How the user has it: `immediate`, `next-maintenance`; none where nothing was said.
+    /// The user's opt-in: `immediate`, `next-maintenance`, or none.
     opted: Option<&'static str>,
 }
 

@@ -74,7 +74,7 @@ enum Edit {
 }
 
 impl MasterChange {
-    /// `secret` is the one of the moment, `kind` and `username` those of a new one.
+    /// Reads the requested change. `secret` is the current secret; `kind` and `username` are for a new one.
     pub(crate) async fn asked(
         context: &Context<'_>,
         secret: Option<&String>,

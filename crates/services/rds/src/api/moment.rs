@@ -1,4 +1,4 @@
-//! The moment that a restore asks for, and why it cannot be had.
+//! The point in time that a restore requests, and the errors if it is not restorable.
 
 use quorate_backup::Unrestorable;
 use quorate_base::UnixMillis;
@@ -6,7 +6,7 @@ use quorate_wire::query::Params;
 
 use crate::api::{RdsError, Result, invalid};
 
-/// The moment that the parameter `name` asks for; none is the latest one.
+/// The point in time in the parameter `name`; none means the latest.
 pub(crate) fn asked(params: &Params<'_>, name: &str) -> Result<Option<UnixMillis>> {
     let latest = params.flag("UseLatestRestorableTime")?;
     match (params.text(name), latest) {
@@ -26,7 +26,7 @@ pub(crate) fn asked(params: &Params<'_>, name: &str) -> Result<Option<UnixMillis
     }
 }
 
-/// Why `what`, as in `DB cluster books`, cannot be restored to a moment.
+/// Why `what`, as in `DB cluster books`, cannot be restored to a point in time.
 pub(crate) fn refused(what: &str, why: Unrestorable) -> RdsError {
     let short = what.split(' ').take(2).collect::<Vec<_>>().join(" ");
     match why {

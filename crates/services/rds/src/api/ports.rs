@@ -9,8 +9,8 @@ use crate::api::{Context, RdsError, Result};
 use crate::clusters::model::Cluster;
 use crate::clusters::records::{endpoints, writer_endpoint_id};
 
-/// Adds to a transaction that it gives new endpoints their addresses, which were free on this gateway. When another gateway gave
-/// one away at the same moment, the request is to be made again: it then gets another.
+/// Adds to a transaction that it gives new endpoints their addresses, which were free on this gateway. If another gateway claimed
+/// one concurrently, the request is retried and gets another.
 pub(crate) async fn claim_new<'e>(
     context: &Context<'_>,
     txn: Txn,

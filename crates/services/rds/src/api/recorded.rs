@@ -1,4 +1,4 @@
-//! The recorded members that no table can check, as they depend on each other or on the engine.
+//! The stored-only request parameters that no table can check, as they depend on each other or on the engine.
 
 use quorate_base::Arn;
 use quorate_wire::tags::{check_tag_count, put_tags, read_tags};
@@ -42,7 +42,7 @@ pub(crate) fn logs_of(engine: &str) -> &'static [&'static str] {
     }
 }
 
-/// Applies them. The table has set the plain members before.
+/// Applies the stored-only request parameters. The table has already set the plain ones.
 pub(crate) fn change(context: &Context<'_>, engine: &str, recorded: &mut Recorded) -> Result<()> {
     let params = &context.params;
     let is_new = ["Create", "Restore"]

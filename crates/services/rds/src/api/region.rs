@@ -9,7 +9,7 @@ use quorate_wire::subnets::SubnetSource;
 
 use crate::logs::NodeLogs;
 
-/// What the API needs of one region.
+/// The API's dependencies in one region.
 pub struct RdsRegion {
     /// The region's name.
     pub name: RegionName,
@@ -17,7 +17,7 @@ pub struct RdsRegion {
     pub zones: Vec<ZoneName>,
     /// Its catalog.
     pub catalog: Catalog,
-    /// Its ways to other regions.
+    /// Its links to other regions.
     pub links: Arc<Links>,
     /// When the default windows for backups and maintenance begin.
     pub window_hour: WindowHour,
@@ -29,9 +29,9 @@ pub struct RdsRegion {
     pub subnets: Option<Arc<dyn SubnetSource>>,
     /// Whether the nearest version of an engine stands in for one that no host has.
     pub nearest_versions: bool,
-    /// Who hands out the addresses of endpoints.
+    /// The allocator of endpoint addresses.
     pub ports: Arc<dyn EndpointPorts>,
-    /// Who asks nodes for the log files of engines.
+    /// The client that fetches engines' log files from nodes.
     pub logs: Arc<dyn NodeLogs>,
     /// `CACertificateIdentifier`.
     pub ca_identifier: String,

@@ -10,8 +10,8 @@ use quorate_volume::protocol::Lsn;
 use crate::clusters::model::{Attempt, Cluster, ClusterBackup, ClusterSnapshot, LogChain};
 use crate::model::SnapshotStatus;
 
-/// Pause before another attempt after one that failed by itself, for each attempt that there was, up to three: what
-/// segments keep for an archiver they keep for a minute.
+/// The linear backoff after a failed attempt, per attempt up to three. It is capped because segments retain log for an archiver
+/// for only a minute.
 pub const ARCHIVER_PAUSE_MS: u64 = 10_000;
 const ARCHIVER_PAUSES_MAX: u32 = 3;
 /// The next step in choosing the node that archives the log.
@@ -54,7 +54,7 @@ pub fn decide_archiver(
     });
     let number = attempt.map_or(0, |last| last.number);
     let able: Vec<&NodeId> = nodes.iter().filter(|node| alive.contains(node)).collect();
-    // Another one each time: what stands in the way of one node may not stand in the way of the next.
+    // Rotate through the nodes: the cause of a failure may be local to one.
     match (number as usize).checked_rem(able.len()) {
         Some(turn) if is_wanted && !is_early => ArchiverDecision::Begin {
             node: able[turn].clone(),

@@ -12,7 +12,7 @@ use crate::clusters::model::{
 use crate::model::Access;
 use crate::model::{Desired, MemberState, ParametersApplied, PasswordVerifier, Recorded, Status};
 
-/// The moment at which everything was made.
+/// The creation time of all fixtures.
 pub const NOW: UnixMillis = UnixMillis(1_700_000_000_000);
 
 /// The node of a zone.

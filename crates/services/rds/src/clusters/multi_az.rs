@@ -13,7 +13,7 @@ use crate::clusters::records::{
 };
 use crate::model::{Instance, MemberState, Role, cluster_named};
 
-/// What an instance's record says of these endpoints, by their ids; nothing where it is no cluster.
+/// The reader and instance endpoints of a Multi-AZ DB cluster, by id; empty for a plain instance.
 #[must_use]
 pub fn endpoints(id: &str, instance: &Instance) -> BTreeMap<String, Endpoint> {
     let (Some(cluster), Some(form)) = (cluster_named(id), &instance.cluster) else {
@@ -29,9 +29,9 @@ pub fn endpoints(id: &str, instance: &Instance) -> BTreeMap<String, Endpoint> {
         draining: Vec::new(),
         direct,
     };
-    // Who reads from an engine that goes on stays where he is, whoever writes.
+    // Sessions on a reader that keeps running stay connected when the writer changes.
     let reading = |at, targets| endpoint(at, Epoch::FIRST, targets, true);
-    // A relay sees who cancels commits.
+    // A relay must see the cancel requests for commits.
     let writing = |at, targets| endpoint(at, topology.epoch, targets, false);
     let writer: Vec<SocketAddr> = writer_target(instance).into_iter().collect();
     let readers: Vec<SocketAddr> = topology

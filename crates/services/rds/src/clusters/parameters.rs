@@ -15,9 +15,9 @@ pub struct MemberParameters {
     pub settings: BTreeMap<String, String>,
     /// Whether connections without TLS are refused.
     pub force_ssl: bool,
-    /// Whether users may come in with tokens.
+    /// Whether users may log in with IAM tokens.
     pub token_logins: bool,
-    /// Tells one set from another: what `ParametersApplied::digest` holds.
+    /// The parameters' digest, which `ParametersApplied::digest` holds.
     pub digest: String,
 }
 

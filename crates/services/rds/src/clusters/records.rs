@@ -130,8 +130,8 @@ fn running(cluster: &Cluster, at: &At<'_>, address: SocketAddr) -> Option<Cluste
     Some(record)
 }
 
-/// A member's engine does not answer at the moment: it is being started, mounted or made anew. Endpoints lead away from
-/// it. None when the record says so already, or the member is not on this node at this epoch.
+/// A member's engine is not serving: it is being started, mounted or rebuilt. Endpoints stop routing to it. None when the record
+/// says so already, or the member is not on this node at this epoch.
 #[must_use]
 pub fn member_builds(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     with_state(cluster, at, MemberState::Building)
@@ -167,8 +167,8 @@ pub fn version_taken(
     Some(record)
 }
 
-/// The volume has all data in the version that the cluster is to get: from this record on that counts. Whoever opens the volume
-/// next puts it in its place, at another epoch. None when the member does not write at this one, or no upgrade is under way.
+/// Commits an upgrade, once the volume has all data in the target version. The next writer to open the volume swaps that data in,
+/// at another epoch. None when the member does not write at this one, or no upgrade is under way.
 #[must_use]
 pub fn upgraded(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     let writes = cluster.is_writer(at.member) && cluster.epoch == at.epoch;

@@ -92,7 +92,7 @@ fn plan_log(world: &World, backup: &Stored<InstanceBackup>) -> Option<Plan> {
         .iter()
         .find(|following| following.id == backup.id && following.record.contact != Contact::Ended);
     if let Some(Purpose::Backups(days)) = replication.map(|following| following.record.purpose) {
-        // Their source may be lost, so they age by their last moment and not by the clock.
+        // Their source may be lost, so they age by their latest restorable time and not by the clock.
         let chains = &backup.record.chains;
         let bases = bases_of(&automated(world, &backup.id));
         let start = quorate_backup::retention_start(chains, &bases, world.now);

@@ -1,7 +1,7 @@
 //! Members whose node is to leave the region: another one is made first, and takes over once it has everything.
 //!
-//! A primary hands over to its standby (`plan_failover`), where need be to one that is made for that (`plan_standby`). What is left
-//! are standbys, and read replicas, whose only member nobody can take over from.
+//! A primary hands over to its standby (`plan_failover`), where need be to one that is made for that (`plan_standby`). This
+//! module moves standbys, and read replicas, whose only member nobody can take over from.
 
 use quorate_base::NodeId;
 use quorate_control::{Plan, Stored};
@@ -61,7 +61,7 @@ fn has_caught_up(world: &World, instance: &Instance, successor: &NodeId) -> bool
     let runs = member.is_some_and(|member| member.state == MemberState::Running);
     let report = world.report(successor, &instance.resource_id);
     runs && report.is_some_and(|report| {
-        // A MariaDB tells its lag in time alone.
+        // MariaDB reports its lag only as a time.
         let is_near = match report.lag_bytes {
             Some(lag) => lag < CAUGHT_UP_BYTES,
             None => report.lag_ms.is_some_and(|lag| lag < CAUGHT_UP_MS),

@@ -42,7 +42,7 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Opt
             "restart for the new settings",
         ));
     }
-    // What does not start or is full may be mended by it.
+    // A modification may fix an instance that is full or does not start.
     let able = matches!(
         instance.status,
         Status::Available | Status::StorageFull | Status::IncompatibleParameters | Status::Failed
@@ -69,7 +69,7 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Opt
         return Some(take_password(world, stored));
     }
     if !all_due {
-        // Nor does a port, and it takes nothing else along.
+        // A port change never waits either, and applies without the other pending changes.
         return Some(take(world, stored, |pending| PendingChanges {
             endpoint: pending.endpoint.take(),
             ..PendingChanges::default()
@@ -135,7 +135,7 @@ fn take(
     } else {
         Status::Modifying
     };
-    // Another class or version is another way to start the engine, whatever the parameters say.
+    // A class or version change always needs a restart, even if the parameters stay the same.
     if pending.class.is_some() || pending.engine_version.is_some() {
         // A major upgrade makes the standby anew.
         let is_major = record.upgrade.is_some();
@@ -199,7 +199,7 @@ fn take(
     plan
 }
 
-/// Adds that the endpoint takes its address, which nobody else had when this world was looked at.
+/// Adds the endpoint's claim of its address, which was free in this snapshot.
 fn claim(world: &World, txn: Txn, id: &str, endpoint: &Endpoint) -> Txn {
     let claimed = world.ports.claim(txn.clone(), endpoint.at, id);
     claimed.unwrap_or(txn)

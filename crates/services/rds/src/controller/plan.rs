@@ -53,7 +53,7 @@ pub(crate) fn plan_instance(world: &World, stored: &Stored<Instance>) -> Option<
         .or_else(|| plan_patch(world, stored))
 }
 
-/// Replaces the record and tells events.
+/// Replaces the record and emits events.
 pub(crate) fn change(
     world: &World,
     stored: &Stored<Instance>,

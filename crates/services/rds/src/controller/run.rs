@@ -1,4 +1,4 @@
-//! The decisions about DB instances that are due at one moment.
+//! One round of the controller: plans all changes that are due to DB instances.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::controller::world::World;
 use crate::model::{Instance, Snapshot};
 use crate::proxies::Drain;
 
-/// Longest time between two looks while there are DB instances, and while there are none.
+/// The longest polling intervals with and without DB instances.
 const POLL_EVERY: Duration = Duration::from_millis(200);
 const IDLE_POLL_EVERY: Duration = Duration::from_secs(5);
 

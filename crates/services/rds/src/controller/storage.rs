@@ -1,4 +1,4 @@
-//! What becomes of an instance's storage: it becomes a limit, it grows, and users hear when little is free.
+//! Plans for an instance's storage: enforcing its limit, autoscaling, and low-storage events.
 
 use quorate_control::{Plan, Stored};
 
@@ -13,7 +13,7 @@ fn primary_report(world: &World, instance: &Instance) -> Option<MemberReport> {
     world.report(primary, &instance.resource_id)
 }
 
-/// Whether the primary has room, as its agent reported last. The agent may not have heard yet of storage that was added.
+/// Whether the primary has free space, as its agent reported last. The agent may not have heard yet of storage that was added.
 pub(super) fn space_of(world: &World, instance: &Instance) -> DiskSpace {
     let Some(report) = primary_report(world, instance) else {
         return DiskSpace::Unknown;
@@ -119,7 +119,7 @@ fn held_logs(allocation: Allocation, log_bytes: u64) -> Option<String> {
     })
 }
 
-/// AWS's sentence.
+/// AWS's message for a low-storage event.
 fn low(id: &str, allocation: Allocation, data_bytes: u64) -> String {
     let free_bytes = allocation.free_bytes(data_bytes);
     let percent = free_bytes * 100 / (u64::from(allocation.gib) * allocation.gib_bytes).max(1);

@@ -1,4 +1,4 @@
-//! Upgrades to other major versions: begun, and given a snapshot before the data is brought over.
+//! Upgrades to other major versions: begun, and given a snapshot before the data is upgraded.
 
 use quorate_control::{Plan, Stored, Txn};
 

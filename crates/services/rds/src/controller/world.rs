@@ -1,4 +1,4 @@
-//! One look at everything that a decision may hang on.
+//! A snapshot of all inputs to decisions about DB instances.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,11 +14,11 @@ use crate::model::{
 };
 use crate::offerings::{Program, program_version};
 
-/// The catalog and the sessions at one moment.
+/// A snapshot of the catalog and the sessions.
 pub struct World {
-    /// When it was looked at.
+    /// When the snapshot was taken.
     pub now: UnixMillis,
-    /// What the controller goes by.
+    /// The controller's configuration.
     pub config: ControllerConfig,
     /// All DB instances of their own.
     pub instances: Arc<Mirror<Instance>>,
@@ -32,7 +32,7 @@ pub struct World {
     cluster_groups: Arc<Mirror<ClusterParameterGroup>>,
     /// All snapshots of DB instances, by their identifiers.
     pub(crate) snapshots: Arc<Mirror<Snapshot>>,
-    /// What is archived of instances' logs, by their resource ids.
+    /// The instances' continuous backups, by resource id.
     pub(crate) backups: Arc<Mirror<InstanceBackup>>,
     /// The instances of other regions that this one follows.
     pub(crate) following: Vec<Stored<Following>>,
@@ -46,7 +46,7 @@ pub struct World {
 }
 
 impl World {
-    /// Looks at the catalog as `view` has it.
+    /// Takes a snapshot of the catalog from `view`.
     ///
     /// # Errors
     /// When a record cannot be read.
@@ -93,7 +93,7 @@ impl World {
         }
     }
 
-    /// What a node has.
+    /// A node's engines and capabilities.
     pub(crate) fn host(&self, node: &NodeId) -> Option<&Host> {
         self.hosts.get(node.as_str())
     }
@@ -186,12 +186,12 @@ pub(super) mod tests {
     use crate::decide::storage::GrowthRules;
     use crate::events::ResourceOwner;
 
-    /// What a controller sees of a region whose nodes have not reported yet.
+    /// A controller's snapshot of a region whose nodes have not reported yet.
     pub(in crate::controller) fn poll(region: &Region) -> World {
         see(region, Vec::new())
     }
 
-    /// The same, with what one node has reported.
+    /// A controller's snapshot with one node's reports.
     pub(in crate::controller) fn poll_with(
         region: &Region,
         node: &str,

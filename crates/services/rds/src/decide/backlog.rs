@@ -1,7 +1,7 @@
 //! Whether a standby of MySQL or MariaDB could serve at once.
 //!
-//! It acknowledges what it has received, and serves only when it has applied that too. One statement that took the primary a
-//! moment can take it many minutes.
+//! It acknowledges what it has received, and serves only when it has applied that too. A statement that was quick on the primary
+//! can take it many minutes.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +10,7 @@ use crate::model::Takeover;
 /// A standby that is further behind for longer than this does not take over within seconds.
 const SLOW: Duration = Duration::from_secs(10);
 
-/// What a standby's agent remembers of its backlog.
+/// An agent's tracking of its standby's apply backlog.
 #[derive(Debug, Default)]
 pub struct Backlog {
     behind_since: Option<Instant>,
@@ -41,7 +41,7 @@ impl Backlog {
 mod tests {
     use super::*;
 
-    /// Rows: the second of the look, how far behind, whether ordered; then whether a failover waits, and whether it is slow.
+    /// Rows: the second of the poll, how far behind, whether ordered; then whether a failover waits, and whether it is slow.
     fn play(rows: &[(u64, Option<u64>, bool, bool, bool)]) {
         let start = Instant::now();
         let mut backlog = Backlog::default();

@@ -62,10 +62,11 @@ pub fn restorable_to(
     restorable(&log.chains, &bases_of(automated), days, now)
 }
 
-/// Chooses what a restore of the instance with this resource id begins with; to the latest moment where none is asked for.
+/// Chooses the snapshot and log for a restore of the instance with this resource id. The default target is the latest restorable
+/// time.
 ///
 /// # Errors
-/// When that moment cannot be restored.
+/// When that point in time cannot be restored.
 pub fn choose_restore(
     resource_id: &str,
     log: &InstanceBackup,
@@ -135,7 +136,7 @@ pub fn decide_backup<'s>(
     let began = automated.iter();
     let began = began.map(|(_, s)| (s.created_at, s.status == SnapshotStatus::Failed));
     let window = &instance.settings.backup_window;
-    // Later moments must not depend on what a trial could not restore, or a standby could not apply.
+    // Restores to later times must not depend on what a trial could not restore, or a standby could not apply.
     let failed = log.trial.as_ref().filter(|trial| trial.failure.is_some());
     let suspect_since = log.suspect.as_ref().map(|suspect| suspect.since);
     let doubted = failed.map(|trial| trial.began).max(suspect_since);
@@ -152,8 +153,8 @@ pub fn decide_backup<'s>(
     is_due.then_some(BackupStep::Take)
 }
 
-/// The backups that are too old. Its age counts from the last moment that can be restored: an instance that stands still
-/// keeps what it has.
+/// The backups that are too old. Their age counts from the latest restorable time: an instance that stands still keeps what it
+/// has.
 fn expired(
     log: &InstanceBackup,
     bases: &[Base<LogOffset>],

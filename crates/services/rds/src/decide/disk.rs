@@ -12,7 +12,7 @@
 const RESERVE_BYTES_MIN: u64 = 24 << 20;
 const RESERVE_BYTES_MAX: u64 = 1 << 30;
 
-/// A file system at one moment.
+/// A file system's size and free space.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Disk {
     /// Its size.

@@ -1,4 +1,4 @@
-//! Who leads an instance.
+//! Failover decisions: which member is an instance's primary.
 //!
 //! Invariants
 //! - Only a member that the catalog calls in sync is promoted.
@@ -9,26 +9,26 @@ use quorate_base::NodeId;
 
 use crate::model::{Desired, MemberState, Order, Topology};
 
-/// What the decision is made of: one consistent look at the catalog and at the leader's sessions.
+/// The inputs of the decision: one consistent snapshot of the catalog and the leader's sessions.
 #[derive(Debug, Clone)]
 pub struct FailoverFacts<'a> {
     /// The instance's topology.
     pub topology: &'a Topology,
     /// Whether engines should run.
     pub desired: Desired,
-    /// What the user last ordered.
+    /// The user's last order.
     pub order: Option<&'a Order>,
     /// Whether the primary's node may still act on its lease.
     pub primary_alive: bool,
     /// Whether the standby's node renews its session.
     pub standby_alive: bool,
-    /// Whether no room is left where the primary's data lies, while there is where the standby's does.
+    /// Whether the primary's disk is full while the standby's has space.
     pub only_standby_has_space: bool,
     /// Whether the primary's node is to leave the region, and the standby's is not.
     pub only_standby_stays: bool,
 }
 
-/// What to do about the primary.
+/// The decision about an instance's primary.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FailoverDecision {
     /// Nothing.

@@ -1,8 +1,8 @@
-//! Which status follows, and what the event says.
+//! Status transitions of instances, and their events.
 
 use crate::model::{Desired, EventCategory, Instance, MemberState, Status};
 
-/// What the status hangs on besides the record.
+/// The inputs of the status decision, besides the record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StatusFacts {
     /// Whether the primary runs with the parameters that class, version and group ask for, none waiting for a
@@ -17,7 +17,7 @@ pub struct StatusFacts {
 /// Whether a primary can take more data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskSpace {
-    /// Nobody has said.
+    /// There is no report.
     Unknown,
     /// It can.
     Enough,
@@ -25,11 +25,11 @@ pub enum DiskSpace {
     NoneOnDisk,
     /// The allocated storage is used up: clients read only.
     UsedUp,
-    /// As before, but storage was added: clients will write again in a moment.
+    /// The storage was used up, but more has been added: clients can write again shortly.
     Added,
 }
 
-/// A status that follows, with the event that tells it.
+/// A status transition and its event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StatusMove {
     /// The status.

@@ -1,4 +1,4 @@
-//! What a member's agent does next with its copy and its engine.
+//! Decides an agent's next step for a member's copy and engine.
 //!
 //! Invariants
 //! - An engine is started as leader only at the topology's epoch, by a node that holds its lease, on a copy that
@@ -32,11 +32,11 @@ pub struct Lineage {
 pub struct UpstreamFacts {
     /// Where its engine listens.
     pub address: SocketAddr,
-    /// What it leads.
+    /// The instance and epoch of which it is the primary.
     pub lineage: Lineage,
 }
 
-/// What lies on disk.
+/// The state of the copy on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CopyFacts {
     /// Nothing, or what an interrupted copy left.
@@ -49,7 +49,7 @@ pub enum CopyFacts {
     Followed(Lineage),
 }
 
-/// What runs.
+/// The state of the engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EngineFacts {
     /// Nothing.
@@ -60,7 +60,7 @@ pub enum EngineFacts {
     Follows,
 }
 
-/// All that the decision hangs on.
+/// The inputs for deciding a member's next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberFacts {
     /// Whether engines should run.
@@ -83,11 +83,11 @@ pub struct MemberFacts {
     pub behind: bool,
     /// Whether a copy that led at an earlier epoch may lead at this one.
     pub resumes: bool,
-    /// Whom a follower should follow; none while that primary does not serve.
+    /// The primary that a follower should replicate from; none while that primary does not serve.
     pub upstream: Option<UpstreamFacts>,
-    /// What lies on disk.
+    /// The state of the copy on disk.
     pub copy: CopyFacts,
-    /// What runs.
+    /// The state of the engine.
     pub engine: EngineFacts,
     /// Whether the engine ended by itself since it was last started.
     pub crashed: bool,
@@ -122,7 +122,7 @@ pub enum MemberStep {
     Promote,
     /// Tell the catalog that the engine is dead and will not be started at this epoch.
     ReportDown,
-    /// Look after the running engine.
+    /// Supervise the running engine.
     Supervise,
     /// Nothing can be done until something changes; the sentence says what.
     Wait(&'static str),
@@ -204,7 +204,7 @@ fn decide_follower(facts: &MemberFacts) -> MemberStep {
     }
     let Some(upstream) = &facts.upstream else {
         return match facts.engine {
-            // A leader of an older epoch: it must not serve another moment.
+            // A primary of an older epoch must stop serving at once.
             EngineFacts::Leads => MemberStep::Stop,
             EngineFacts::Follows => MemberStep::Supervise,
             EngineFacts::Down => MemberStep::Wait("there is no primary to follow"),
@@ -220,7 +220,7 @@ fn decide_follower(facts: &MemberFacts) -> MemberStep {
             EngineFacts::Leads => MemberStep::Stop,
         },
         (_, EngineFacts::Leads) => MemberStep::Stop,
-        // Its life is over: nobody may count on what it has.
+        // The copy's incarnation is over: nothing may rely on its data.
         (CopyFacts::None | CopyFacts::Outdated, EngineFacts::Follows) => MemberStep::Stop,
         (CopyFacts::None | CopyFacts::Outdated, EngineFacts::Down) => {
             MemberStep::Copy(upstream.clone())

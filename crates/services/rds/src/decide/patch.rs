@@ -23,7 +23,7 @@ pub fn newer_version(instance: &Instance, hosts: &[&Host]) -> Option<String> {
     Some(with_program_version(recorded, newest))
 }
 
-/// Whether an instance takes a newer minor version by itself at this moment.
+/// Whether an instance's automatic minor version upgrade is due now.
 #[must_use]
 pub fn is_patched_now(instance: &Instance, now: UnixMillis) -> bool {
     let settings = &instance.settings;

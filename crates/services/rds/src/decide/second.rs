@@ -1,18 +1,18 @@
-//! What becomes of the second standby of a Multi-AZ DB cluster.
+//! Decisions about the second standby of a Multi-AZ DB cluster.
 //!
 //! Invariant: the two standbys change places only while the primary serves, and the one that comes first is not in sync from then
 //! on until the primary has waited for it.
 
 use crate::model::{MemberState, Topology};
 
-/// What the controller sees.
+/// The inputs for deciding about the second standby.
 #[derive(Debug, Clone, Copy)]
 pub struct SecondFacts<'a> {
     /// The cluster's topology.
     pub topology: &'a Topology,
     /// Whether the node of the standby that commits wait for renews its session.
     pub first_alive: bool,
-    /// The same of the second standby's.
+    /// Whether the second standby's node renews its session.
     pub second_alive: bool,
     /// Whether a user has ordered a failover to the second standby.
     pub is_next: bool,
@@ -20,7 +20,7 @@ pub struct SecondFacts<'a> {
     pub second_moves: bool,
 }
 
-/// What to do.
+/// The next step for the second standby.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SecondStep {
     /// Nothing.

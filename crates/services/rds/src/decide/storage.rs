@@ -7,17 +7,17 @@ use quorate_base::UnixMillis;
 
 use crate::model::{DataReport, Desired, Instance, Status, StorageState};
 
-/// Storage grows by itself by so many gibibytes at least.
+/// The minimum step of storage autoscaling, in gibibytes.
 const GROWTH_GIB_MIN: u32 = 10;
 /// Any growth is by so much of the storage at least.
 const GROWTH_PERCENT_MIN: u32 = 10;
-/// For so many hours to come the last one tells how the data grows.
+/// The number of hours over which the last hour's growth is extrapolated.
 const PREDICTED_HOURS: u64 = 7;
 const HOUR: Duration = Duration::from_secs(3_600);
 /// Time between two figures that are kept of the last hour.
 const FIGURE_EVERY: Duration = Duration::from_secs(60);
 
-/// Little is free from this share on, and no more where more than the second one is.
+/// The free percentages at which the low-storage state begins and ends.
 const LOW_PERCENT: u64 = 10;
 const AMPLE_PERCENT: u64 = 12;
 
@@ -26,7 +26,7 @@ const AMPLE_PERCENT: u64 = 12;
 pub struct Allocation {
     /// `AllocatedStorage`.
     pub gib: u32,
-    /// What counts as a gibibyte.
+    /// The bytes that count as a gibibyte.
     pub gib_bytes: u64,
 }
 
@@ -42,7 +42,7 @@ impl Allocation {
         u64::from(self.gib) * self.gib_bytes
     }
 
-    /// What is free beside data of this size.
+    /// The free bytes, given the data's size.
     #[must_use]
     pub fn free_bytes(self, data_bytes: u64) -> u64 {
         self.bytes().saturating_sub(data_bytes)
@@ -81,10 +81,10 @@ pub fn growth_min(gib: u32) -> u32 {
     gib.saturating_mul(GROWTH_PERCENT_MIN).div_ceil(100)
 }
 
-/// How fast storage may grow by itself.
+/// The timing rules of storage autoscaling.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GrowthRules {
-    /// How long little has to be free first.
+    /// How long storage must be low before it grows.
     pub after_ms: u64,
     /// Time between a growth, or an increase on request, and the next one.
     pub apart_ms: u64,
@@ -100,7 +100,7 @@ impl Default for GrowthRules {
     }
 }
 
-/// What is due to an instance's storage.
+/// The next change to an instance's storage.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StorageStep {
     /// It becomes a limit, at this size: more than was asked for where the instance holds that much already.

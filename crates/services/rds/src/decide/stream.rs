@@ -1,4 +1,4 @@
-//! What a follower does that gets no stream.
+//! Decides the next step of a follower that has no replication stream.
 //!
 //! Invariants
 //! - Silence is no proof: a source that does not answer may be gone for good, and this copy the last one. So the copy stays,
@@ -10,11 +10,11 @@ use std::time::{Duration, Instant};
 /// How long a follower may be without a stream before a fresh copy is begun.
 pub const STREAM_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// How many looks in a row must find a stream before it counts. An engine that cannot follow its upstream, as it is ahead of
-/// it, has a stream for a moment with each of its tries.
+/// The number of consecutive polls that must find a stream. An engine that is ahead of its upstream cannot follow it, but streams
+/// briefly at each attempt.
 const LASTING: u8 = 3;
 
-/// What a follower's looks have found so far.
+/// Tracks a follower's replication stream across polls.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct StreamWatch {
     polls_with_stream: u8,
@@ -22,7 +22,7 @@ pub struct StreamWatch {
 }
 
 impl StreamWatch {
-    /// Takes in one look. Answers whether a stream lasts, and since how long none does.
+    /// Records one poll. Returns whether the stream is stable, and how long there has been no stable one.
     pub fn poll(&mut self, streaming: bool, has_upstream: bool, now: Instant) -> (bool, Duration) {
         self.polls_with_stream = if streaming {
             self.polls_with_stream.saturating_add(1)
@@ -55,7 +55,7 @@ pub enum FreshCopy {
     Whole,
 }
 
-/// What the agent sees.
+/// The agent's observations of a follower's stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StreamFacts {
     /// Whether the follower receives its upstream's log.
@@ -68,7 +68,7 @@ pub struct StreamFacts {
     pub fresh: FreshCopy,
 }
 
-/// What comes next.
+/// The next step for a follower's stream and fresh copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StreamStep {
     /// Nothing.
@@ -105,7 +105,7 @@ mod tests {
         fresh: FreshCopy::None,
     };
 
-    /// How long the follower has been silent after looks of one second each.
+    /// How long the follower has been silent after polls one second apart.
     fn watched(polls: impl IntoIterator<Item = bool>) -> (bool, Duration) {
         let mut watch = StreamWatch::default();
         let mut now = Instant::now();

@@ -6,15 +6,15 @@
 //! A declaration whose answer did not come may be made later. So the engine stops waiting only after a write that such
 //! a declaration cannot follow: `declared` stays true until the opposite is written.
 
-/// Lag below which waiting for a follower costs no more than a moment.
+/// The lag below which commits would wait only briefly for a follower.
 pub const CAUGHT_UP_BYTES: u64 = 16 << 20;
-/// The same where lag is known in time alone.
+/// The caught-up threshold where lag is known only as a time.
 pub const CAUGHT_UP_MS: u64 = 2_000;
 
-/// What the primary's agent sees.
+/// The primary's agent's observations of synchronous replication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SyncFacts {
-    /// The catalog's word, as the agent last read it.
+    /// The catalog's in-sync flag, as the agent last read it.
     pub in_sync: bool,
     /// Whether "in sync" was sent to the catalog and nothing that denies it was written since, whatever was answered.
     pub declared: bool,
@@ -22,7 +22,7 @@ pub struct SyncFacts {
     pub waits: bool,
     /// Whether the instance should have a standby and has one that is not being replaced.
     pub wanted: bool,
-    /// Whether the standby streams and has caught up so far that waiting for it costs no more than a moment.
+    /// Whether the standby streams and has caught up so far that commits would wait only briefly for it.
     pub caught_up: bool,
     /// Whether the standby has not answered for the detection time.
     pub lost: bool,

@@ -5,7 +5,7 @@ use quorate_engines::TemporaryFiles;
 use crate::decide::disk::Disk;
 use crate::decide::storage::Allocation;
 
-/// The room for a server's temporary files.
+/// The space for a server's temporary files.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct TemporarySpace {
     free_bytes: u64,
@@ -14,7 +14,7 @@ pub struct TemporarySpace {
 }
 
 impl TemporarySpace {
-    /// The room in a storage that holds `used_bytes` of other files.
+    /// The space in a storage that holds `used_bytes` of other files.
     #[must_use]
     pub fn beside(allocation: Allocation, used_bytes: u64) -> TemporarySpace {
         TemporarySpace {
@@ -23,7 +23,7 @@ impl TemporarySpace {
         }
     }
 
-    /// The part of this room that the disk has.
+    /// The part of this space that the disk has.
     #[must_use]
     pub fn on(self, disk: Disk, files: TemporaryFiles) -> TemporarySpace {
         let most = disk.temporary_bytes_max(files.session_bytes);

@@ -1,6 +1,6 @@
-//! When an instance's backups are restored for a test, and to which moment.
+//! When an instance's backups get a trial restore, and to which point in time.
 //!
-//! The primary takes checksums first. The trial then restores to their moment, once the archive has the log up to it.
+//! The primary takes checksums first. The trial then restores to their point in time, once the archive has the log up to it.
 
 use quorate_backup::Unrestorable;
 use quorate_base::{Epoch, UnixMillis};
@@ -21,7 +21,8 @@ pub enum TrialStep {
     Begin(Restore),
 }
 
-/// Decides the next step to a trial that is due every `every_ms`. `choose` gives the restore to a moment, or to the latest one.
+/// Decides the next step to a trial that is due every `every_ms`. `choose` gives the restore to a point in time, or to the latest
+/// one.
 #[must_use]
 pub fn decide_trial(
     order: Option<&ChecksumOrder>,
@@ -59,7 +60,7 @@ pub fn decide_trial(
             Err(Unrestorable::TooLate(_)) => {
                 give_up("the log of their point in time was not archived")
             }
-            // The snapshot may be later than their moment, or that lies in a gap.
+            // The checksums' point in time may precede the snapshot, or fall in a gap.
             _ => Some(anew),
         },
     }
@@ -70,7 +71,7 @@ mod tests {
     use super::*;
     use crate::model::{RestoreLog, SnapshotObject, TakenChecksums};
 
-    /// A snapshot of the moment 100, with log up to 200.
+    /// A snapshot at time 100, with log up to 200.
     fn choose(to: Option<UnixMillis>) -> Result<Restore, Unrestorable> {
         if to > Some(UnixMillis(200)) {
             return Err(Unrestorable::TooLate(UnixMillis(200)));

@@ -14,7 +14,7 @@ use crate::offerings::{Program, family_of, major_of, program_version, series_of,
 pub enum UpgradeStep {
     /// A snapshot of the earlier version.
     Save,
-    /// The data is brought over.
+    /// Upgrade the data.
     Change,
     /// It ends: there is no snapshot to go back to.
     GiveUp,
@@ -216,7 +216,7 @@ mod tests {
         assert!(!can_follow(&replica, &source));
         assert_eq!(decide_replica(&replica, &source), None);
 
-        // One that was made at the last moment; its group is its own.
+        // A replica that was created just before the upgrade; its group is its own.
         source.settings.parameter_group = String::from("own16");
         replica.upgrade = None;
         replica.settings.parameter_group = String::from("own15");

@@ -25,7 +25,7 @@ const PROPOSALS_MAX: usize = 8;
 
 type Records = BTreeMap<String, GlobalCluster>;
 
-/// This region's copies, and its ways to the others.
+/// This region's copies, and its links to the others.
 #[derive(Clone)]
 pub struct Copies {
     pub(crate) catalog: Catalog,

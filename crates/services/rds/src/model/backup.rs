@@ -82,7 +82,7 @@ pub struct Retained {
 }
 
 impl InstanceBackup {
-    /// Below which an instance's log lies in the archive.
+    /// The archive folder of an instance's log.
     #[must_use]
     pub fn folder(resource_id: &str) -> String {
         format!("rds/instance-backup/{resource_id}")
@@ -97,7 +97,7 @@ impl InstanceBackup {
         )
     }
 
-    /// The backup once `archiver` is at it. None when the engine of a later epoch is archived already.
+    /// The backup once `archiver` has claimed it. None when the engine of a later epoch is archived already.
     #[must_use]
     pub fn taken_on(&self, archiver: &Archiver) -> Option<InstanceBackup> {
         let is_late = self
@@ -123,7 +123,7 @@ impl InstanceBackup {
         record
     }
 
-    /// The backup as `change` leaves it, if `archiver` is still at it and `change` says that it did something.
+    /// The backup as `change` leaves it, if `archiver` still owns it and `change` says that it did something.
     #[must_use]
     pub fn changed(
         &self,
@@ -187,12 +187,12 @@ impl Record for InstanceBackup {
     const VERSION: u32 = 1;
 }
 
-/// The log that brings a restored copy to its moment.
+/// The log that a restore replays to reach its target time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestoreLog {
     /// The instance whose log it is, by its resource id.
     pub of: String,
-    /// The moment; none is all of the log.
+    /// The target time; none means all of the log.
     pub to: Option<UnixMillis>,
     /// The files, from the base on or from before it.
     pub runs: Vec<LogRun<LogOffset>>,

@@ -1,8 +1,8 @@
-//! What a Multi-AZ DB cluster has beyond a Multi-AZ DB instance.
+//! The parts that a Multi-AZ DB cluster has beyond a Multi-AZ DB instance.
 //!
 //! Such a cluster stands in the catalog as an [`Instance`](crate::model::Instance) with a second standby, so that what holds for
-//! instances holds for it: failover, backups, storage, upgrades. Its id there, and those of its snapshots, begin as nothing does
-//! that users can name: DB clusters and DB instances have names of their own.
+//! instances holds for it: failover, backups, storage, upgrades. Its id there, and those of its snapshots, have a prefix that no
+//! user's name can have: DB clusters and DB instances have separate namespaces.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{NodeId, ZoneName};
 use quorate_control::EndpointAddress;
 
-/// What users name is kept in lower case.
+/// The id prefix of Multi-AZ DB clusters. It cannot collide with users' names, which are stored in lower case.
 const MARK: &str = "Cluster:";
 
 /// The two standbys of a Multi-AZ DB cluster take readers, and each of its three members is a DB instance with a name.
@@ -21,10 +21,10 @@ pub struct ClusterForm {
     pub reader: EndpointAddress,
     /// Its DB instances, by the zones that they stay in.
     pub instances: BTreeMap<ZoneName, ClusterInstance>,
-    /// Whose instance is to write next: a user has named it for the failover that is ordered.
+    /// The zone of the instance that a user named as the target of the ordered failover.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_writer: Option<ZoneName>,
-    /// Whose instance, a reader, is to restart: a user has ordered it.
+    /// The zone of the reader that a user ordered to restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restart: Option<ZoneName>,
 }
@@ -69,7 +69,7 @@ pub fn cluster_named(id: &str) -> Option<&str> {
     id.strip_prefix(MARK)
 }
 
-/// What users call something by its id in the tables of instances.
+/// The user-visible name for an id in the tables of instances.
 #[must_use]
 pub fn reported_name(id: &str) -> &str {
     cluster_named(id).unwrap_or(id)

@@ -40,7 +40,7 @@ pub struct Following {
     pub source: Instance,
     /// Why it is followed.
     pub purpose: Purpose,
-    /// Whether it can be.
+    /// Whether the source can be followed.
     pub contact: Contact,
 }
 

@@ -20,7 +20,7 @@ pub struct Host {
     /// The libraries that groups may have servers load and that are not installed there, by PostgreSQL's version.
     #[serde(default)]
     pub missing_libraries: BTreeMap<String, Vec<String>>,
-    /// The versions of programs whose users cannot come in with tokens there, with the reason.
+    /// The versions of programs whose users cannot log in with IAM tokens there, with the reason.
     #[serde(default)]
     pub without_tokens: BTreeMap<String, String>,
     /// Whether the node reads snapshots in packs, and knows which packs must stay when one is removed.

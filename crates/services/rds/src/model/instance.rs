@@ -252,7 +252,7 @@ impl Instance {
         Program::of_version(&self.settings.engine_version)
     }
 
-    /// Names one life of a node's copy for ever; none where the node holds no member.
+    /// A unique name for one incarnation of a node's copy; none where the node holds no member.
     #[must_use]
     pub fn copy_name(&self, node: &NodeId) -> Option<String> {
         let member = self.topology.members.get(node)?;

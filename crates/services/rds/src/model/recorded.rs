@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use quorate_wire::members::Others;
 use quorate_wire::tags::Tag;
 
-/// Recorded as asked and shown again, so that files that set them apply, and plan nothing afterwards.
+/// Settings that are stored and echoed back, so that tools such as Terraform apply them and plan no further change.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Recorded {
@@ -32,7 +32,7 @@ pub struct Recorded {
     /// The activity stream, while it is started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub activity_stream: Option<ActivityStream>,
-    /// The recorded members that have no field of their own.
+    /// The stored request parameters that have no field of their own.
     #[serde(skip_serializing_if = "Others::is_empty")]
     pub others: Others,
 }

@@ -1,4 +1,4 @@
-//! What an agent reports of a member with each renewal of its node's session. Not stored.
+//! The member reports that an agent sends with each renewal of its node's session. They are not persisted.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,9 +7,9 @@ use quorate_base::Epoch;
 /// One member as its agent sees it. Key among the node's observations: `rds/RESOURCE-ID`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberReport {
-    /// What the engine does.
+    /// The engine's state.
     pub engine: EngineState,
-    /// The epoch at which it does.
+    /// The epoch at which the engine runs.
     pub epoch: Epoch,
     /// For a follower: whether it streams from its upstream.
     pub streaming: bool,
@@ -17,11 +17,11 @@ pub struct MemberReport {
     pub lag_bytes: Option<u64>,
     /// For a follower: how old the newest replayed commit is while something is not replayed, in milliseconds.
     pub lag_ms: Option<u64>,
-    /// Whether the file system that holds the copy has no room left: for a follower, too little to lead.
+    /// Whether the file system that holds the copy has no space left: for a follower, too little to lead.
     pub storage_full: bool,
-    /// What is being done, or what is wrong, in a sentence.
+    /// A sentence about the current activity or fault.
     pub detail: Option<String>,
-    /// What its data takes; unknown to agents of earlier versions.
+    /// Its storage usage; unknown to agents of earlier versions.
     #[serde(default)]
     pub data: DataReport,
     /// For a standby that applies later than it acknowledges: how soon it could serve.
@@ -38,7 +38,7 @@ pub struct Takeover {
     pub is_slow: bool,
 }
 
-/// What a member's data takes of the allocated storage.
+/// A member's usage of the allocated storage.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DataReport {
     /// Bytes of tables and indexes, with `log_bytes` once those count; none until they were measured.
@@ -46,7 +46,7 @@ pub struct DataReport {
     /// Bytes of log files, and of the log that users hold back; unknown to agents of earlier versions.
     #[serde(default)]
     pub log_bytes: Option<u64>,
-    /// What is free of the allocated storage beside them.
+    /// The free bytes of the allocated storage.
     pub free_bytes: Option<u64>,
     /// By how many bytes they grew within the last hour.
     pub grown_bytes: u64,
@@ -54,7 +54,7 @@ pub struct DataReport {
     pub reads_only: bool,
 }
 
-/// What a member's engine does.
+/// The state of a member's engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EngineState {

@@ -61,7 +61,7 @@ pub struct Settings {
     pub deletion_protection: bool,
     /// `PubliclyAccessible`: recorded as asked.
     pub publicly_accessible: bool,
-    /// `EnableIAMDatabaseAuthentication`: whether members of `rds_iam` come in with tokens.
+    /// `EnableIAMDatabaseAuthentication`: whether members of `rds_iam` log in with IAM tokens.
     pub iam_authentication: bool,
     /// Whether its engine gets the defaults that earlier versions lacked. Replicas and restores have their source's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -30,7 +30,7 @@ pub struct Snapshot {
     /// The later major version that `ModifyDBSnapshot` gave it. Its data is upgraded with each restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgraded_to: Option<String>,
-    /// Whether it was taken by itself: it goes by the instance's retention.
+    /// Whether it is an automated snapshot, subject to the instance's retention.
     #[serde(default)]
     pub automated: bool,
     /// The replica that it is taken for: a read replica, by its resource id, or a standby, by its copy's name. Nobody else sees it.
@@ -87,7 +87,7 @@ pub struct Restore {
     pub snapshot: String,
     /// The snapshot's data.
     pub object: SnapshotObject,
-    /// The log that brings it to a later moment.
+    /// The log that brings it to a later point in time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log: Option<RestoreLog>,
 }
@@ -129,13 +129,13 @@ impl Snapshot {
         snapshot_status::kind(self.automated)
     }
 
-    /// How its events begin.
+    /// The first word of its event messages.
     #[must_use]
     pub fn word(&self) -> &'static str {
         snapshot_status::word(self.automated)
     }
 
-    /// Below which everything lies that was put into the archive for it.
+    /// The archive folder of this snapshot's objects.
     #[must_use]
     pub fn folder(&self) -> String {
         format!("rds/snapshot/{}", self.resource_id)

@@ -12,7 +12,7 @@ pub enum SnapshotStatus {
     Available,
     /// It could not be taken; an event says why.
     Failed,
-    /// Going.
+    /// Being deleted.
     Deleting,
 }
 
@@ -35,7 +35,7 @@ pub(crate) fn kind(automated: bool) -> &'static str {
     if automated { "automated" } else { "manual" }
 }
 
-/// How a snapshot's events begin.
+/// The first word of a snapshot's event messages.
 #[must_use]
 pub(crate) fn word(automated: bool) -> &'static str {
     if automated { "Automated" } else { "Manual" }

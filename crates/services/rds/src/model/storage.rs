@@ -1,4 +1,4 @@
-//! What was seen of an instance's storage, and what came of it.
+//! The observed state of an instance's storage, and of its autoscaling.
 
 use serde::{Deserialize, Serialize};
 

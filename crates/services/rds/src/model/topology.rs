@@ -61,11 +61,11 @@ fn is_none_yet(number: &u32) -> bool {
 /// One node's copy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// How far the copy is.
+    /// The copy's lifecycle state.
     pub state: MemberState,
     /// Where its engine listens, chosen by its node.
     pub address: Option<SocketAddr>,
-    /// Which life of a copy this is: the node throws one of another life away and makes a fresh one.
+    /// The copy's incarnation. The node discards a copy of another incarnation, and makes a fresh one.
     pub incarnation: u32,
     /// When the controller placed it, or its state last changed.
     pub since: UnixMillis,
@@ -84,7 +84,7 @@ pub enum Behind {
     Log,
 }
 
-/// How far a member's copy is.
+/// The lifecycle state of a member's copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MemberState {
@@ -100,7 +100,7 @@ pub enum MemberState {
     Failed,
 }
 
-/// What a member is at the moment, derived from the topology.
+/// A member's current role, derived from the topology.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
     /// Leads.
@@ -124,7 +124,7 @@ pub struct Failover {
 }
 
 impl Topology {
-    /// What a node is in this topology; none when it holds no member.
+    /// A node's role in this topology; none when it holds no member.
     #[must_use]
     pub fn role_of(&self, node: &NodeId) -> Option<Role> {
         self.members.get(node)?;
@@ -156,7 +156,7 @@ impl Topology {
             .filter(move |node| primary != Some(*node))
     }
 
-    /// Whether a node's copy may come to lead at any moment.
+    /// Whether a node's copy may be promoted at any time.
     #[must_use]
     pub fn is_promotable(&self, node: &NodeId) -> bool {
         self.in_sync && self.standby().is_some_and(|(standby, _)| standby == node)

@@ -9,7 +9,7 @@ use quorate_base::{Epoch, NodeId, UnixMillis};
 use crate::model::topology::{Failover, Member, MemberState, Role, Topology};
 
 impl Topology {
-    /// Places a member on a node that has none. What lies there of an earlier one is of no use to it.
+    /// Places a member on a node that has none. Data that an earlier member left there is not reused.
     pub fn place(&mut self, node: &NodeId, now: UnixMillis) {
         let member = Member {
             behind: None,
@@ -55,7 +55,7 @@ impl Topology {
         }
     }
 
-    /// The primary's copy is replaced by one in another major version: another life of it, at the next epoch. Nobody can
+    /// The primary's copy is replaced by one in another major version: a new incarnation of it, at the next epoch. Nobody can
     /// follow from where it is, so its followers go.
     pub fn upgrade(&mut self, now: UnixMillis) {
         let incarnation = self.next_incarnation(now);
@@ -118,7 +118,7 @@ impl Topology {
         }
     }
 
-    /// The primary waits for its standby, which has everything. `standby` says which life of it.
+    /// The primary waits for its standby, which has everything. `standby` says which incarnation of it.
     pub fn declare_in_sync(&mut self, primary: &NodeId, at: Epoch, standby: (&NodeId, u32)) {
         let present = self.standby().map(|(node, m)| (node, m.incarnation));
         if self.is_led_by(primary, at) && present == Some(standby) && !self.is_behind(standby.0) {
@@ -133,8 +133,8 @@ impl Topology {
         }
     }
 
-    /// A standby is copied afresh: what its primary is about to declare of the old copy, its life `of`, must not hold for the
-    /// new one. Not while it may be promoted.
+    /// A standby is copied afresh: what its primary is about to declare of the old copy, its incarnation `of`, must not hold for
+    /// the new one. Not while it may be promoted.
     pub fn begin_another_life(&mut self, node: &NodeId, of: u32, now: UnixMillis) {
         let lives = self.members.get(node).is_some_and(|m| m.incarnation == of);
         if !lives || self.role_of(node) != Some(Role::Standby) || self.is_promotable(node) {

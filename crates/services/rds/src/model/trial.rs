@@ -7,14 +7,14 @@ use quorate_engines::Rotation;
 
 use crate::model::{InstanceBackup, Restore};
 
-/// A restore that is made to be looked through and thrown away.
+/// A trial restore, which is verified and then discarded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trial {
     /// The node that makes it.
     pub node: NodeId,
     /// When it was asked for.
     pub began: UnixMillis,
-    /// What is restored; none once it is over.
+    /// The backup that is being restored; none once the trial is over.
     pub restore: Option<Restore>,
     /// Why it failed, once it has.
     pub failure: Option<String>,
@@ -36,7 +36,7 @@ pub struct ChecksumOrder {
     pub asked_at: UnixMillis,
     /// How long the primary may read.
     pub within_ms: u64,
-    /// What came of it.
+    /// The request's outcome.
     pub outcome: Option<ChecksumOutcome>,
 }
 
@@ -56,9 +56,9 @@ pub struct TakenChecksums {
     pub object: String,
     /// The epoch of the primary that took them. Its successor may lack its last transactions.
     pub epoch: Epoch,
-    /// Their moment is after this.
+    /// A lower bound on the checksums' point in time.
     pub began: UnixMillis,
-    /// And before this.
+    /// An upper bound on the checksums' point in time.
     pub ended: UnixMillis,
     /// Where the next ones go on.
     pub next: Option<Rotation>,

@@ -8,24 +8,24 @@ use serde::{Deserialize, Serialize};
 pub struct MajorUpgrade {
     /// `EngineVersion` from then on.
     pub to: String,
-    /// What users are told in its place.
+    /// The version reported to users in place of the target version.
     pub told: Option<String>,
     /// The DB parameter group from then on.
     pub parameter_group: String,
-    /// How far it is.
+    /// The upgrade's stage.
     pub stage: UpgradeStage,
 }
 
 /// How far an upgrade is. The earlier version serves in all stages but the last one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum UpgradeStage {
-    /// The primary's agent checks whether the data can be brought over.
+    /// The primary's agent checks whether the data can be upgraded.
     Checking,
-    /// It can.
+    /// The data has passed the compatibility check.
     Checked,
     /// This snapshot is taken first.
     Saving(String),
-    /// The primary's agent brings the data over.
+    /// The primary's agent upgrades the data.
     Changing,
 }
 

@@ -1,4 +1,4 @@
-//! The one option that there is: MariaDB's audit plugin, which logs who connects and asks what.
+//! The one option that there is: MariaDB's audit plugin, which logs connections and queries.
 
 use crate::offerings::Program;
 

@@ -276,7 +276,8 @@ pub fn is_downgrade(told: &str, asked: &str) -> bool {
         && version_key(asked) < version_key(told)
 }
 
-/// Whether a version does what another one does that hosts need not have: minor versions only mend, and of MySQL there is one.
+/// Whether a version can stand in for another one that hosts need not have: minor versions only fix bugs, and of MySQL there is
+/// one.
 fn stands_for(engine_version: &str, asked: &str) -> bool {
     if let Some(beginning) = aurora_beginning(engine_version) {
         return asked.starts_with(beginning) && marked(asked).is_none();

@@ -53,7 +53,7 @@ pub fn is_formula(text: &str) -> bool {
         })
 }
 
-/// The value of a parameter for an instance class. What is no formula comes back as it is.
+/// The value of a parameter for an instance class. A plain value is returned unchanged.
 ///
 /// # Errors
 /// Any `FormulaError`.

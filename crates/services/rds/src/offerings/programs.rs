@@ -33,7 +33,7 @@ pub struct Traits {
     pub replicates_pages: bool,
     /// The first version whose read replicas can have replicas.
     pub cascades_since: &'static [u64],
-    /// Whether its protocol has cancel requests, which gateways must look at.
+    /// Whether its protocol has cancel requests, which gateways must inspect.
     pub has_cancel_requests: bool,
     /// Whether the server sends the first message of a connection.
     pub greets_first: bool,
@@ -54,7 +54,7 @@ pub struct Traits {
     pub(super) parameter_defaults: fn(&str) -> Vec<ParameterDefault>,
     /// Defaults of RDS that only instances with `has_later_defaults` get, because they change what statements do.
     pub later_defaults: &'static [(&'static str, &'static str)],
-    /// The same for Aurora's clusters.
+    /// The defaults that only Aurora clusters with `has_later_defaults` get.
     pub later_defaults_of_clusters: &'static [(&'static str, &'static str)],
     /// The settings of `Access::ReadOnly`.
     pub read_only_settings: &'static [(&'static str, &'static str)],

@@ -15,9 +15,9 @@ use sha2::{Digest, Sha256};
 const ITERATIONS: u32 = 4096;
 const SALT_BYTES: usize = 16;
 
-/// `SCRAM-SHA-256$4096:salt$stored:server`, as PostgreSQL keeps it (RFC 5803), or `*` and forty digits, as MariaDB does, for MySQL with
-/// `$A$005$…` before. The
-/// password cannot be computed from it, but who has it can try passwords: it is never shown.
+/// `SCRAM-SHA-256$4096:salt$stored:server`, as PostgreSQL keeps it (RFC 5803), or `*` and forty digits, as MariaDB does, for
+/// MySQL with `$A$005$…` before. The password cannot be computed from it, but anyone who has it can try passwords: it is never
+/// shown.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct PasswordVerifier(String);

@@ -54,7 +54,7 @@ pub fn is_minor_upgrade(from: &str, to: &str) -> bool {
 }
 
 /// Whether a database of this engine can be brought from one version to another by itself, with data of another format. MySQL
-/// takes the data of the release with long support before it alone.
+/// upgrades only from the previous LTS release.
 #[must_use]
 pub fn is_major_upgrade(engine: &str, from: &str, to: &str) -> bool {
     let program = Program::of_version(from);

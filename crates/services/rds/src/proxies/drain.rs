@@ -16,7 +16,7 @@ use super::{Database, Proxy, ProxyGateway};
 use crate::clusters::model::{Cluster, ClusterMember};
 use crate::model::Instance;
 
-/// Running transactions get so long.
+/// The grace period for running transactions.
 const GRACE_MS: u64 = 5_000;
 /// The change goes ahead without the gateways that have not reported.
 const GO_AHEAD_MS: u64 = GRACE_MS + 1_000;

@@ -46,7 +46,7 @@ pub(crate) fn arriving(
     }
 }
 
-/// The same for a cluster's snapshot, which has this ARN.
+/// The record of a copy that is to be made of a cluster's snapshot, which has this ARN.
 pub(crate) fn cluster_arriving(
     here: &RegionName,
     arn: String,

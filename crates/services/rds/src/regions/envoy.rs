@@ -38,7 +38,7 @@ const COPIES_MAX: usize = 4;
 pub struct Envoy {
     /// The catalog.
     pub catalog: Catalog,
-    /// The ways to other regions.
+    /// The links to other regions.
     pub links: Arc<Links>,
     /// This region's archive.
     pub archive: Option<Archive>,

@@ -1,4 +1,4 @@
-//! The questions that regions ask each other about instances and snapshots.
+//! RPC messages between regions about instances and snapshots.
 
 use serde::{Deserialize, Serialize};
 

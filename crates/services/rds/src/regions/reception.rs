@@ -1,4 +1,4 @@
-//! A node's answers to the regions that follow this one's instances, or copy its snapshots.
+//! A node's RPC handlers for the regions that follow this one's instances, or copy its snapshots.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use crate::model::{
 };
 use crate::offerings::Program;
 
-/// Answers other regions.
+/// Registers the RPC handlers for other regions.
 pub fn route(node: &Reception, links: &Arc<Links>, issuer: EngineIssuer, router: &mut Router) {
     let [finds, visits, cluster_visits] = [node; 3].map(Reception::clone);
     let [leaves, tunnels] = [&node.catalog; 2].map(Catalog::clone);
@@ -240,7 +240,7 @@ async fn receive_for_cluster(
         (Some(_), Some(_)) => Txn::new(),
     };
     if known.is_none_or(|known| known.record != follower) {
-        // A deletion at the same moment reads again, and finds the replica.
+        // A concurrent deletion conflicts, rereads, and finds the replica.
         txn = txn.put(&id, &follower).replace(&source, &source.record);
     }
     if !txn.is_empty() {

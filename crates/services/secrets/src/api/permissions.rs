@@ -1,4 +1,4 @@
-//! The rights that calls of Secrets Manager need.
+//! The permissions that calls of Secrets Manager need.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +41,7 @@ impl Request<'_> {
         }
     }
 
-    /// The caller's needs on the secret's KMS key, and on the one that it is to get.
+    /// The permissions that the caller needs on the secret's KMS key, and on the one that it is to get.
     fn key_needs(&self, operation: Op, entry: &Value) -> Result<Vec<Need>, Refusal> {
         const WRITE: &[&str] = &["GenerateDataKey", "Decrypt"];
         let writes = [

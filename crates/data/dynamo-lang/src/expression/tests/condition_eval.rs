@@ -1,4 +1,4 @@
-//! What conditions say of items.
+//! Evaluation of conditions.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What AWS says of conditions that it refuses.
+//! AWS's error messages for invalid conditions.
 
 use super::*;
 
@@ -36,7 +36,7 @@ fn size_is_limited_to_4096_bytes() {
         refusal(&format!("{} = :s", "a".repeat(4092))),
         "Expression size has exceeded the maximum allowed size; expression size: 4097"
     );
-    // Bytes, and checked before anything else.
+    // The limit counts bytes, and is checked before anything else.
     assert_eq!(
         refusal(&"é".repeat(2049)),
         "Expression size has exceeded the maximum allowed size; expression size: 4098"
@@ -213,7 +213,7 @@ fn placeholders_must_be_defined() {
             "a = :x AND #x = :s",
             "An expression attribute value used in expression is not defined; attribute value: :x",
         ),
-        // Words come first, wherever they stand.
+        // Lexical checks come first, wherever the word is.
         (
             "a = :x AND name = :s",
             "Attribute name is a reserved keyword; reserved keyword: name",

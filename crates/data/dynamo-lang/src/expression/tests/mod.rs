@@ -1,4 +1,4 @@
-//! What expressions say, and what AWS says of wrong ones.
+//! Tests of expression evaluation, and of AWS's error messages.
 
 mod condition_eval;
 mod condition_messages;

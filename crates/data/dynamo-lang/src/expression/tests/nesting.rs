@@ -1,4 +1,4 @@
-//! Depth costs no stack.
+//! Deep nesting must not overflow the stack.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What updates make of items.
+//! Evaluation of updates.
 
 use super::*;
 
@@ -216,7 +216,7 @@ fn what_the_item_must_have() {
         ("REMOVE s[0]", PATH),
         ("ADD gone.x :one", PATH),
         ("DELETE gone.x :ab", PATH),
-        // Types before what is missing, wherever they stand; then the last section first.
+        // Type errors come before missing attributes, wherever they are; then the last section first.
         ("SET a = gone, b = n + s", TYPE),
         ("SET a = gone REMOVE gone.x", PATH),
         ("SET gone.x = :v, a = gone", PATH),
@@ -296,7 +296,7 @@ fn return_values_hold_the_changed_paths_only() {
         ),
         // Beyond the end there is nothing, neither before nor after.
         ("SET l[99] = :v", None, None),
-        // What has moved to the place of a removed element is told.
+        // The result reports the element that shifted into the removed element's position.
         (
             "REMOVE l[1]",
             Some(item([("l", l([n("1")]))])),

@@ -1,4 +1,4 @@
-//! What AWS says of updates that it refuses before it looks at an item.
+//! AWS's error messages for updates that it rejects before reading an item.
 
 use super::*;
 
@@ -154,7 +154,7 @@ fn paths_may_not_clash() {
             "REMOVE l[1], l[1]",
             clash("overlap", "[l, [1]]", "[l, [1]]"),
         ),
-        // Before values are looked at.
+        // Overlaps are checked before values are resolved.
         ("SET a = :gone, a = :gone", clash("overlap", "[a]", "[a]")),
     ] {
         assert_eq!(refusal(text), expected, "{text}");

@@ -1,4 +1,4 @@
-//! What statements mean, and what AWS says of wrong ones.
+//! Tests of statement semantics, and of AWS's error messages.
 
 mod key_plan;
 mod meaning;

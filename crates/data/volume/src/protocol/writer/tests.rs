@@ -1,4 +1,4 @@
-//! What a writer hands out, and when it counts as complete.
+//! Tests of the writer's LSN allocation and completion tracking.
 
 use super::super::history::Cut;
 use super::*;

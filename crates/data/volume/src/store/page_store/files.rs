@@ -34,7 +34,7 @@ pub(super) struct Page {
 }
 
 impl Page {
-    /// Appends the page, sealed, and returns the checksum for its row.
+    /// Appends the page, encrypted, and returns the checksum for its row.
     fn put(&self, out: &mut Vec<u8>, key: &VersionKey, cipher: &Cipher) -> u64 {
         if let Some(old) = self.moved_from.filter(|old| old.is_encrypted) {
             out.put_slice(&self.bytes);
@@ -96,7 +96,7 @@ pub(super) struct FileUsage {
     pub(super) live: Live,
     /// Damage hides some of its live entries, so it stays until their rows are replaced.
     pub(super) is_stuck: bool,
-    /// Whether the migration has found it to be sealed.
+    /// Whether the migration has found it to be encrypted.
     is_known_encrypted: bool,
 }
 
@@ -206,7 +206,7 @@ impl PageFiles {
         self.newest.as_ref().map(|(number, _)| *number)
     }
 
-    /// A file of an older version, of those that are stuck or of the others.
+    /// Finds an unencrypted file of an older version, among either the stuck files or the others.
     pub(super) fn unencrypted(&mut self, is_stuck: bool) -> io::Result<Option<u32>> {
         let newest = self.newest();
         for (number, usage) in &mut self.usage {

@@ -39,12 +39,12 @@ pub(in crate::store) struct Meta {
     pub(in crate::store) stored_bytes: u64,
 }
 
-/// Where a row stands that says of a version by which one it is superseded.
+/// The key of a row that records which version supersedes a page version.
 #[derive(Clone, Copy)]
 pub(in crate::store) struct SupersededKey([u8; 29]);
 
 impl SupersededKey {
-    /// Before those of a layer that were superseded at `by` or later.
+    /// The lower bound of the keys of a layer's versions that were superseded at `by` or later.
     pub(in crate::store) fn first(number: u32, by: Lsn) -> SupersededKey {
         SupersededKey(superseded_key(number, by, PageId(0), Lsn(0)))
     }
@@ -111,7 +111,7 @@ impl PageStore {
         self.db.snapshot()
     }
 
-    /// The right to change versions.
+    /// Takes the lock for changing page versions.
     pub(super) fn files(&self) -> MutexGuard<'_, PageFiles> {
         self.files.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -236,7 +236,7 @@ impl PageStore {
         batch.rows.insert(&self.rows, key, value);
     }
 
-    /// Looks at up to `rows_max` versions from `from` on that are superseded by one at or below `kept.oldest`, and removes those
+    /// Scans up to `rows_max` versions from `from` on that are superseded by one at or below `kept.oldest`, and removes those
     /// that nobody sees.
     pub(in crate::store) fn remove_superseded(
         &self,
@@ -346,8 +346,8 @@ impl PageStore {
         batch.rows.remove(&self.rows, numbered_key(LAYERS, number));
     }
 
-    /// Removes what is stored of a segment, and the pages under its own number unless that became a layer. What lies in layers
-    /// stays, and so does the number's row there.
+    /// Removes what is stored of a segment, and the pages under its own number unless that became a layer. Pages in layers stay,
+    /// and so does the number's row there.
     pub(in crate::store) fn remove_segment(&self, number: u32) -> Result<(), StoreError> {
         if !self.is_layer(number)? {
             self.remove_pages(number)?;
@@ -358,7 +358,7 @@ impl PageStore {
         self.commit(batch)
     }
 
-    /// Removes a layer, that it is one last.
+    /// Removes a layer's pages, and then the layer's own row.
     pub(in crate::store) fn remove_layer(&self, layer: u32) -> Result<(), StoreError> {
         self.remove_pages(layer)?;
         Ok(self.rows.remove(numbered_key(LAYER, layer))?)

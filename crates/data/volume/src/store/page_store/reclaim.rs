@@ -40,7 +40,7 @@ impl PageStore {
         Ok(true)
     }
 
-    /// Moves some unsealed pages into sealed files. False if none is left that can move.
+    /// Moves some unencrypted pages into encrypted files. False if none is left that can move.
     pub(in crate::store) fn encrypt_step(&self) -> Result<bool, StoreError> {
         let mut migrated_to = self
             .migrated_to
@@ -70,7 +70,7 @@ impl PageStore {
         Ok(())
     }
 
-    /// Refuses work that can wait, if the disk has no room for it.
+    /// Refuses work that can wait, if the disk has no space for it.
     pub(in crate::store) fn check_space(&self, bytes: u64) -> Result<(), StoreError> {
         if quorate_journal::free_bytes(&self.folder.path)? < bytes {
             return Err(StoreError::Refused("the disk is too full"));

@@ -10,10 +10,10 @@
 //! 06                                               no row holds a page's bytes itself any more
 //! ```
 //!
-//! Under 01 and 02 a number is a segment's own or a layer's. A value starts with a format byte and the xxh3 of key and content.
-//! A version in format 1 holds the page, and one in format 2 its [`Address`]. Format 3 is the address of a sealed page.
-//! A page's zeros at the end are left out; a page
-//! without a row is all zeros. All is in one keyspace, since the database flushes each keyspace by itself.
+//! Under 01 and 02 a number is a segment's own or a layer's. A value starts with a format byte and the xxh3 of key and content. A
+//! version in format 1 holds the page, and one in format 2 its [`Address`]. Format 3 is the address of an encrypted page. A
+//! page's zeros at the end are left out; a page without a row is all zeros. All is in one keyspace, since the database flushes
+//! each keyspace by itself.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -44,7 +44,7 @@ pub(super) struct Address {
     pub(super) plain_bytes: usize,
     /// The xxh3 of the stored bytes.
     pub(super) checksum: u64,
-    /// The row's format tells this.
+    /// Whether the page is encrypted, as the row's format byte says.
     #[serde(skip)]
     pub(super) is_encrypted: bool,
 }

@@ -102,7 +102,7 @@ fn goes_on_where_it_was_cut(fixture: &Fixture, torn: &[u8], wanted: [u64; 2]) {
 /// A segment's LSNs, state and damage.
 type Told = (Vec<u64>, Option<Bytes>, Option<Damage>);
 
-/// Flips a bit, opens three times, and says what was told each time.
+/// Flips a bit, opens three times, and returns what was reported each time.
 fn after_a_flip(fixture: &Fixture, at: usize) -> Vec<Vec<Told>> {
     let after = tempfile::tempdir().unwrap();
     copy_folder(fixture.folder.path(), after.path());
@@ -158,7 +158,7 @@ fn no_flipped_bit_goes_unnoticed() {
     let file = log_files(fixture.folder.path()).pop().unwrap();
     let whole = fs::read(&file).unwrap();
     let third = place(&whole, "r1-2") + 4;
-    // What lies before the last batch was confirmed. Zeros after the header's checksum mean nothing.
+    // Everything before the last batch was confirmed. Zeros after the header's checksum mean nothing.
     for at in (0..28).chain(64..third) {
         let bit = at % 8;
         let folder = tempfile::tempdir().unwrap();

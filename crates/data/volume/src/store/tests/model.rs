@@ -34,7 +34,7 @@ enum Step {
         copy: u32,
         up_to_share: u64,
         keep_share: u64,
-        /// What is read below, besides what was read there before.
+        /// Chooses one more read point below the retained range.
         point_share: Option<u64>,
         /// Whether those of before are let go.
         lets_go: bool,
@@ -94,7 +94,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// What a segment should hold.
+/// A segment's expected content.
 #[derive(Clone, Default)]
 struct Model {
     records: BTreeMap<u64, Record>,
@@ -367,7 +367,7 @@ proptest! {
         }
         world.check_all();
         world.run(Step::Reopen);
-        // Whatever happened, each page's room is counted right, but for pages that were shared.
+        // Whatever happened, each page's space is counted right, but for pages that were shared.
         for copy in 0..COPIES {
             let last = world.models[copy as usize].last();
             world.fixture.coalesce(copy, last, last);

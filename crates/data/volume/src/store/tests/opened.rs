@@ -2,7 +2,7 @@
 
 use quorate_cipher::{Cipher, TRAILER_BYTES};
 
-/// A log file or a page file, with each sound record or page opened where it lies.
+/// A log file or page file, with each intact record or page decrypted in place.
 pub(crate) fn opened(file: &[u8]) -> Vec<u8> {
     let before =
         |at: usize, back: usize, length: usize| file.get(at.checked_sub(back)?..)?.get(..length);
@@ -13,7 +13,7 @@ pub(crate) fn opened(file: &[u8]) -> Vec<u8> {
             .open(context, file[at..].get(..length)?)
             .ok()
     };
-    // A record's seal follows the frame's header, its place and one byte. A page's follows its key and its length.
+    // A record's ciphertext follows the frame's header, its place and one byte. A page's follows its key and its length.
     let record = |at| open(at, before(at, 34, 33)?, length(at, 54)?.checked_sub(34)?);
     let page = |at| open(at, before(at, 25, 21)?, length(at, 4)?);
     let mut plain = file.to_vec();

@@ -157,7 +157,7 @@ fn a_failed_sync_stops_the_store_for_good() {
     store
         .coalesce(&segment(0), Lsn(1), &keep_from(1))
         .unwrap_err();
-    // What was not confirmed may be there, what was confirmed is.
+    // Unconfirmed entries may survive, and confirmed ones must.
     fixture.reopen();
     assert_eq!(fixture.read(0, 0, 1), page("kept"));
 }

@@ -86,7 +86,7 @@ fn id(layout: &Layout, group: GroupIndex, copy: u32) -> SegmentId {
     }
 }
 
-/// Runs what blocks where it may.
+/// Runs blocking work on a blocking thread.
 pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     tokio::task::spawn_blocking(work).await.unwrap()
 }

@@ -69,7 +69,7 @@ impl Cache {
         }
     }
 
-    /// Gives up entries of writes up to `durable`, as long as there are more than the bounds.
+    /// Evicts entries of writes up to `durable`, as long as there are more than the bounds.
     pub(crate) fn trim(&mut self, durable: u64) {
         while self.entries.len() > CACHED_ENTRIES_MAX || self.bytes > CACHED_BYTES_MAX {
             if self
@@ -83,7 +83,7 @@ impl Cache {
         }
     }
 
-    /// Gives up all entries of writes up to `durable`.
+    /// Evicts all entries of writes up to `durable`.
     pub(crate) fn clear(&mut self, durable: u64) {
         while self
             .entries

@@ -20,18 +20,18 @@ const MEMTABLE_BYTES: u64 = 32 << 20;
 pub enum Space {
     /// Entries, under the group's number and the index.
     Entries,
-    /// What else is kept of a group, under its number and a kind.
+    /// A group's metadata, keyed by its number and a kind.
     Meta,
 }
 
 /// One row that changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
-    /// Where.
+    /// The keyspace.
     pub space: Space,
     /// Its key.
     pub key: Vec<u8>,
-    /// What it is; none when it goes.
+    /// The new value; none for a deletion.
     pub value: Option<Vec<u8>>,
 }
 
@@ -136,7 +136,7 @@ impl Disk {
         }
     }
 
-    /// Of a database only.
+    /// The fjall keyspace; none on a simulated disk.
     fn keyspace(&self, space: Space) -> Option<&Keyspace> {
         match (self, space) {
             (Disk::Fjall { entries, .. }, Space::Entries) => Some(entries),
@@ -193,7 +193,7 @@ impl Disk {
         }
     }
 
-    /// Looks at entries from one key to before another, until `take` has enough.
+    /// Visits the entries of a half-open key range, until `take` stops it.
     pub(crate) fn entries<E: From<fjall::Error>>(
         &self,
         from: [u8; 16],

@@ -204,7 +204,7 @@ impl GroupLog {
         self.state().last.is_none()
     }
 
-    /// What the machine was last flushed at.
+    /// The log position of the state machine's last flush.
     pub(crate) fn flushed(&self) -> Option<SnapshotMeta> {
         self.flushed.borrow().clone()
     }
@@ -224,7 +224,7 @@ impl GroupLog {
         Ok(())
     }
 
-    /// Gives up cached entries of a group that has been idle since `since`.
+    /// Evicts cached entries of a group that has been idle since `since`.
     pub(crate) fn cool(&self, since: BootTime) {
         let mut state = self.state();
         if state.appended_at < since {

@@ -16,7 +16,7 @@
 //! Invariants
 //! - A vote or an append is answered after a sync that began after it was written. Only a leader's own commands are
 //!   answered before, and their commit waits instead (`unsynced`).
-//! - What one group asked for is written in the order in which it asked.
+//! - Each group's writes reach the disk in the order in which it queued them.
 //! - After a write or a sync that failed nothing is answered any more: the host is poisoned.
 //! - Entries that are not written yet are readable from memory.
 

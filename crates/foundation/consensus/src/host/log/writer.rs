@@ -23,15 +23,15 @@ const BATCH_CHANGES_MAX: usize = 4_096;
 
 /// One thing to be written. The group's number and the position in the queue make its order.
 pub(crate) enum Write {
-    /// Entries, and whom to tell. A leader waits in [`SharedLog::synced`] instead.
+    /// Entries, and the callback to notify. A leader waits in [`SharedLog::synced`] instead.
     Append(u64, Vec<Entry>, Option<LogFlushed<Types>>),
-    /// Something about the group.
+    /// A metadata row of the group.
     Meta(Kind, Vec<u8>),
     /// Entries from one index to another, both included, are gone.
     Remove(u64, u64),
     /// The group is gone.
     Forget,
-    /// Nothing: whom to tell once all before it is durable.
+    /// Writes nothing, and notifies the sender once all earlier writes are durable.
     Barrier(oneshot::Sender<()>),
 }
 
@@ -40,7 +40,7 @@ enum Message {
     Stop,
 }
 
-/// The disk of a host's log, and the way to its writer.
+/// The disk of a host's log, and the queue to its writer.
 pub(crate) struct SharedLog {
     pub(crate) disk: Disk,
     pub(super) faults: Arc<Faults>,
@@ -185,7 +185,7 @@ struct Writer {
     durable: watch::Sender<u64>,
 }
 
-/// What to do once a batch is durable.
+/// The notifications to send once a batch is durable.
 #[derive(Default)]
 struct Answers {
     appends: Vec<LogFlushed<Types>>,
@@ -305,7 +305,7 @@ impl Writer {
             for append in answers.appends {
                 append.log_io_completed(Err(io::Error::other(why.clone())));
             }
-            // Barriers are dropped, which tells who waits.
+            // Dropping the barriers notifies their waiters.
             return;
         }
         if answers.number > 0 {
@@ -315,7 +315,7 @@ impl Writer {
             append.log_io_completed(Ok(()));
         }
         for barrier in answers.barriers {
-            // Who gave up waiting needs no answer.
+            // The waiter may have given up.
             let _ = barrier.send(());
         }
     }

@@ -1,4 +1,4 @@
-//! One attempt at archiving a volume's log: reads it from segments into files, stores these, tells the catalog.
+//! One attempt at archiving a volume's log: reads it from segments into files, stores these, and updates the catalog.
 //!
 //! ```text
 //!             held for us ──────────────┐
@@ -31,13 +31,13 @@ use crate::agent::host::AuroraHost;
 use crate::agent::layout::layout_of;
 use crate::agent::transfer::TransferError;
 
-/// Longest time between two looks at what the log has.
+/// The longest interval between polls of the log.
 const POLL_EVERY: Duration = Duration::from_secs(1);
-/// Time between two renewals of what segments keep.
+/// The interval for renewing the hold that makes segments retain unarchived log.
 const HOLD_EVERY: Duration = Duration::from_secs(2);
-/// The same while the cluster sleeps. Segments keep a hold for a minute.
+/// The hold's renewal interval while the cluster is paused. Segments keep a hold for a minute.
 const ASLEEP_HOLD_EVERY: Duration = Duration::from_secs(25);
-/// How long the archive may take no file before another node tries.
+/// How long uploads to the archive may fail before another node tries.
 const STORE_WITHIN: Duration = Duration::from_secs(30);
 
 struct Archiver<'a> {
@@ -50,22 +50,22 @@ struct Archiver<'a> {
     spool: Spool,
     /// Up to where the log is archived.
     stored: Lsn,
-    /// Up to where it was read.
+    /// The LSN up to which the log was read.
     read: Lsn,
-    /// What was acknowledged before the moment lies at or below the LSN.
+    /// All writes acknowledged before the timestamp are at or below the LSN.
     bound: Option<(Lsn, UnixMillis)>,
-    /// The same, of bounds that have been read.
+    /// Pairs like `bound`, up to whose LSN the log has been read.
     claims: VecDeque<(Lsn, UnixMillis)>,
     /// All that was acknowledged before this is archived.
     until: UnixMillis,
-    /// When the catalog was last told.
+    /// When the catalog was last updated.
     told: Instant,
     held: Option<Instant>,
-    /// Since when the archive takes nothing.
+    /// When uploads to the archive began to fail.
     failing: Option<Instant>,
 }
 
-/// Archives a volume's log until something stands in the way.
+/// Archives a volume's log until an error stops it.
 pub(super) async fn archive_log(
     host: &Arc<AuroraHost>,
     resource_id: &str,
@@ -87,7 +87,7 @@ pub(super) async fn archive_log(
 }
 
 impl<'a> Archiver<'a> {
-    /// Goes on where the catalog says that the log is archived, or begins a chain where it says nothing.
+    /// Resumes from the archived position in the catalog, or begins a backup chain if there is none.
     async fn begin(
         host: &'a Arc<AuroraHost>,
         resource_id: &'a str,
@@ -106,7 +106,7 @@ impl<'a> Archiver<'a> {
         let now = UnixMillis::now();
         let (after, until) = match goes_on {
             Some(end) => end,
-            // What was acknowledged by then is not known yet.
+            // The time up to which this LSN covers acknowledged writes is not known yet.
             None => (source.complete().await?.vdl, UnixMillis(0)),
         };
         let header = RedoHeader {
@@ -142,7 +142,7 @@ impl<'a> Archiver<'a> {
         Ok(archiver)
     }
 
-    /// Stores a first file without records: where that cannot be done no chain is begun, and nothing held.
+    /// Stores an empty first file. If that fails, no chain begins and segments hold no log.
     async fn begin_chain(&mut self, now: UnixMillis) -> Result<(), TransferError> {
         let begin = TimeMark {
             lsn: self.read,
@@ -175,13 +175,13 @@ impl<'a> Archiver<'a> {
     async fn store_file(&self, file: &ArchivedFile, from: &Waiting) -> Result<(), TransferError> {
         let name = format!("{}/{:08}.log", file.folder, file.number);
         match self.archive.store_scratch(&name.parse()?, &from.file).await {
-            // An answer was lost: the name is this run's alone.
+            // If the object exists, an earlier reply was lost: only this run uses the name.
             Ok(_) | Err(ArchiveError::AlreadyThere { .. }) => Ok(()),
             Err(e) => Err(e.into()),
         }
     }
 
-    /// Writes into the catalog what `change` makes of the record; an error once this run was overruled.
+    /// Applies `change` to the record in the catalog. Fails once this run has been superseded.
     async fn tell(
         &mut self,
         change: impl Fn(&ClusterBackup) -> Option<ClusterBackup>,
@@ -218,7 +218,7 @@ impl<'a> Archiver<'a> {
                 return Ok(());
             }
         };
-        // Each of them is a bound for what was acknowledged before the first.
+        // Either LSN bounds the writes that were acknowledged before the first timestamp.
         self.bound = match (self.bound, complete.bound) {
             (Some((bound, at)), Some(newer)) => Some((bound.min(newer), at)),
             (bound, newer) => bound.or(newer.map(|newer| (newer, asked_at))),
@@ -252,7 +252,7 @@ impl<'a> Archiver<'a> {
         Ok(())
     }
 
-    /// Stores what waits, and tells the catalog; also that nothing was written.
+    /// Uploads the pending files, and records the progress in the catalog, even if there were no writes.
     async fn store(&mut self, every: Duration) -> Result<(), TransferError> {
         self.spool.end_when_older(every)?;
         while let Some(first) = self.spool.waiting.front() {
@@ -286,7 +286,7 @@ impl<'a> Archiver<'a> {
         Ok(())
     }
 
-    /// Takes note of what is archived when all up to an LSN is.
+    /// Advances the restorable time, given that the log is archived up to `archived`.
     fn claim(&mut self, archived: Lsn) {
         while let Some((bound, at)) = self.claims.front().copied()
             && bound <= archived
@@ -296,7 +296,7 @@ impl<'a> Archiver<'a> {
         }
     }
 
-    /// Returns once something may be written again.
+    /// Waits while the cluster is paused.
     async fn rest_while_asleep(&mut self) -> Result<(), TransferError> {
         let view = self.host.base.catalog.view();
         let mut bell = view.subscribe();
@@ -318,7 +318,7 @@ impl<'a> Archiver<'a> {
         Ok(())
     }
 
-    /// Has segments keep what is not archived.
+    /// Makes segments retain the unarchived log.
     async fn hold(&mut self) {
         if self.held.is_none_or(|held| held.elapsed() >= HOLD_EVERY) {
             self.source.hold(self.stored).await;
@@ -326,7 +326,7 @@ impl<'a> Archiver<'a> {
         }
     }
 
-    /// Puts on record that the log has a gap from here on, and has segments keep nothing.
+    /// Records that the archived log has a gap from here on, and releases the segments' hold.
     async fn end_chain(&mut self, read: &Result<(), TransferError>) -> Result<(), TransferError> {
         let why = read.as_ref().err().map(ToString::to_string);
         let why = why.unwrap_or_default();

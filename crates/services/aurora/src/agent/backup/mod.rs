@@ -1,9 +1,10 @@
-//! Archives the logs of volumes, all the time.
+//! Continuous archiving of the volumes' logs.
 //!
 //! Invariants
-//! - A run of the agent takes an attempt on, in the catalog, before it stores anything; another run never goes on with it.
+//! - A run of the agent claims an attempt in the catalog before it stores anything; no other run continues that attempt.
 //! - A file of log counts once the catalog says so, after it was stored; the next one follows it without a gap.
-//! - What segments keep for the archive has a bound: an archiver that is too far behind lets go, and the gap is on record.
+//! - Segments retain a bounded amount of log for the archive: an archiver that lags too far releases its hold, and records the
+//!   gap.
 
 mod archiver;
 mod run;

@@ -15,11 +15,11 @@ use crate::agent::backup::archiver::archive_log;
 use crate::agent::host::AuroraHost;
 use crate::agent::transfer::TransferError;
 
-/// Longest time between two looks at the catalog.
+/// The longest interval between polls of the catalog.
 const POLL_EVERY: Duration = Duration::from_secs(1);
 const ENDED: &str = "the archiver ended";
 
-/// Makes this node's attempts, for ever. Attempts that were overruled are ended.
+/// Runs this node's archiving attempts forever, and cancels superseded ones.
 pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
     let mut bell = host
         .base
@@ -93,11 +93,11 @@ async fn attempt(host: Arc<AuroraHost>, resource_id: String, number: u32) {
     } else {
         tracing::warn!(volume = %resource_id, number, %error, "the log cannot be archived here");
     }
-    // Also when it was overruled: a transaction whose answer was lost looks like that.
+    // End the attempt even if it seems superseded: a transaction whose reply was lost looks the same.
     end(host, resource_id, number, &error.to_string()).await;
 }
 
-/// Notes that this run's attempt is over, unless it was overruled.
+/// Notes that this run's attempt is over, unless it was superseded.
 async fn end(host: Arc<AuroraHost>, resource_id: String, number: u32, why: &str) {
     let run = RunOf {
         number,
@@ -108,7 +108,7 @@ async fn end(host: Arc<AuroraHost>, resource_id: String, number: u32, why: &str)
 }
 
 impl AuroraHost {
-    /// Changes this node's attempt, where `change` gives another one, however long that takes; the attempt as it then is.
+    /// Applies `change` to this node's attempt, retrying without limit. Returns the resulting attempt.
     async fn change_archiver(
         &self,
         resource_id: &str,
@@ -131,7 +131,7 @@ impl AuroraHost {
         }
     }
 
-    /// Changes a backup's record, where `change` gives another one; the record as it then is, if it is there.
+    /// Applies `change` to a backup's record. Returns the resulting record, if it exists.
     pub(super) async fn change_backup(
         &self,
         resource_id: &str,
@@ -147,7 +147,7 @@ impl AuroraHost {
             };
             let txn = Txn::new().replace(&stored, &next);
             match self.base.catalog.commit(txn).await {
-                // The controller came first.
+                // The controller wrote first; retry.
                 Err(CatalogError::Conflict { .. }) => {}
                 other => return other.map(|_| Some(next)),
             }

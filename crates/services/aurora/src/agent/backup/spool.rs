@@ -13,14 +13,14 @@ use tokio::time::Instant;
 
 use crate::agent::transfer::TransferError;
 
-/// Bytes of a file from which it ends with the next moment.
+/// Once a file has this many bytes, it is closed at the next timestamp entry.
 const FILE_BYTES: u64 = 16 << 20;
-/// Files of a folder: log is removed by folders.
+/// The most files per folder. Archived log is deleted a folder at a time.
 const FOLDER_FILES_MAX: u64 = 512;
 /// Bytes of log that wait for the archive at most.
 const WAITING_BYTES_MAX: u64 = 1 << 30;
 
-/// A file that is whole.
+/// A complete file that awaits upload.
 pub(super) struct Waiting {
     pub(super) file: ScratchFile,
     pub(super) folder: u32,
@@ -40,18 +40,18 @@ struct Open {
 /// The files, in the order of the log.
 pub(super) struct Spool {
     place: PathBuf,
-    /// What the next file says of itself.
+    /// The next file's header.
     header: RedoHeader,
     /// Its folder, counted from 0.
     folder: u32,
     open: Option<Open>,
     pub(super) waiting: VecDeque<Waiting>,
-    /// The last moment: clocks do not go back within an attempt.
+    /// The last timestamp. Timestamps never decrease within an attempt.
     last: UnixMillis,
 }
 
 impl Spool {
-    /// Whose files go on after the header's LSN, with its number.
+    /// Creates a spool whose files continue from the header's LSN and file number.
     pub(super) fn new(place: &Path, header: RedoHeader) -> Spool {
         Spool {
             place: place.to_owned(),
@@ -68,12 +68,12 @@ impl Spool {
         self.header.compresses = compresses;
     }
 
-    /// Whether all that came is in the archive.
+    /// Whether all entries have been archived.
     pub(super) fn is_empty(&self) -> bool {
         self.open.is_none() && self.waiting.is_empty()
     }
 
-    /// Adds what comes next in the log: some megabytes, to a file that nobody syncs. Blocks.
+    /// Appends a few megabytes of log entries to the open file, without fsync. Blocks.
     pub(super) fn put(&mut self, entries: Vec<RedoEntry>) -> Result<(), TransferError> {
         for mut entry in entries {
             let open = match &mut self.open {
@@ -108,7 +108,7 @@ impl Spool {
         }
     }
 
-    /// Ends the open file, if a moment stands at its end.
+    /// Closes the open file, if its last entry is a timestamp.
     fn end_file(&mut self) -> Result<(), TransferError> {
         let is_whole = |open: &mut Open| open.writer.end().is_some();
         let Some(open) = self.open.take_if(is_whole) else {
@@ -135,7 +135,7 @@ impl Spool {
         Ok(())
     }
 
-    /// Refuses when more waits than may.
+    /// Fails if the upload backlog exceeds its limit.
     pub(super) fn check_bound(&self) -> Result<(), TransferError> {
         let open = self.open.as_ref().map_or(0, |open| open.writer.bytes());
         let waiting: u64 = self.waiting.iter().map(|file| file.bytes).sum();

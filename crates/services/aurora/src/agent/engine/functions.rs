@@ -3,12 +3,12 @@
 //! They lie in `pg_catalog`, where Aurora's are. There dumps find nothing but privileges, so these have none of their own.
 //! Owner: the administrator, who is superuser.
 
-/// What every database of a cluster is given. Can be run again at any time.
+/// SQL that installs the functions in each database of a cluster. Idempotent.
 ///
-/// `aurora_inject_crash('instance')` kills the postmaster and all its processes at once, its own last: nobody says goodbye
-/// to clients, and nothing is written any more. The program that does it runs as the engine's account, which reaches engines
-/// of this node and nothing of Quorate's. So what AWS calls the dispatcher, here the mount, is killed by the node's agent, for
-/// which a file is left (`agent/crash`). Neither word nor number of the command comes from the caller.
+/// `aurora_inject_crash('instance')` kills the postmaster and all its processes at once, its own last: clients get no termination
+/// message, and nothing is written any more. The program that does it runs as the engine's account, which reaches engines of this
+/// node and nothing of Quorate's. So what AWS calls the dispatcher, here the mount, is killed by the node's agent, for which a
+/// file is left (`agent/crash`). No part of the command comes from the caller.
 pub(super) const AURORA_FUNCTIONS: &str = r"
     CREATE OR REPLACE FUNCTION pg_catalog.aurora_version() RETURNS text
         LANGUAGE sql STABLE PARALLEL SAFE SET search_path = pg_catalog, pg_temp AS $body$

@@ -1,8 +1,8 @@
-//! MySQL or MariaDB as a cluster's engine. One that reads recovers over its view of the volume, which tells it how far the writer's
-//! binary log had come there, and follows that log by GTID.
+//! MySQL or MariaDB as a cluster's engine. A reader recovers over its view of the volume, finds the writer's binlog position
+//! there, and replicates from it by GTID.
 //!
-//! The binary log lies on the volume, and a writer sends nobody an event that is not durable: who followed a writer finds
-//! what follows in the log of the next one.
+//! The binlog is on the volume, and a writer sends only durable events. So a replica of one writer can continue from the next
+//! writer's binlog.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -45,7 +45,7 @@ const AS_WRITTEN: &str = "0";
 /// The file on the volume that has the value with which its database was made.
 const MADE_WITH: &str = "quorate.lower-case";
 
-/// A running server, and what is known of how it follows.
+/// A running server and its replication state.
 pub(in crate::agent) struct ClusterMysql {
     pub(in crate::agent) running: Arc<RunningMysql>,
     followed: Mutex<Followed>,
@@ -55,7 +55,7 @@ pub(in crate::agent) struct ClusterMysql {
 
 #[derive(Default)]
 struct Followed {
-    /// The writer that it was told to follow.
+    /// The writer that it was configured to replicate from.
     source: Option<SocketAddr>,
     /// When it was last seen to have applied all that it had received.
     caught_up: Option<Instant>,
@@ -298,7 +298,7 @@ impl Member {
         }))
     }
 
-    /// A server of a later version, on a copy that nobody reaches.
+    /// A server of a later version, on a copy that clients cannot reach.
     fn later_mysql(
         &self,
         assignment: &Assignment,
@@ -328,10 +328,10 @@ impl Member {
         Ok(MysqlUpgrade::new(from, later, config, master))
     }
 
-    /// The part of a server that writes the volume.
+    /// The role of a server that writes the volume.
     fn writing(&self, assignment: &Assignment, replicates: bool) -> Result<MysqlRole, StepError> {
         Ok(MysqlRole::Writer {
-            // A page that the volume has whole is never seen in halves.
+            // A page that the volume writes atomically cannot be torn, and needs no doublewrite buffer.
             doublewrite: self.layout(assignment)?.page_bytes != Program::Mariadb.page_bytes(),
             // A volume has one log.
             in_order: true,
@@ -350,7 +350,7 @@ impl Member {
     }
 }
 
-/// The parameters that a server gets: names of tables stay as its database was made, whatever its group asks for by now.
+/// The server's parameters. Table name casing stays as the database was initialized, whatever the parameter group now says.
 fn with_table_names(
     data: &Path,
     mut parameters: BTreeMap<String, String>,
@@ -417,7 +417,7 @@ async fn following(server: &ClusterMysql) -> Result<Following, EngineError> {
     })
 }
 
-/// The lag at most. The server tells whole seconds; it is not longer than since it was last seen to have all.
+/// An upper bound on the replica lag. The server reports whole seconds, so the time since it was last caught up caps the value.
 fn lag_ms(state: &FollowState, behind_for: Option<Duration>) -> Option<u64> {
     if state.streaming && state.caught_up {
         return Some(0);

@@ -1,6 +1,7 @@
-//! PostgreSQL as a cluster's engine. One that reads is a hot standby, streaming from the writer.
+//! PostgreSQL as a cluster's engine. A reader is a hot standby, streaming from the writer.
 //!
-//! A writer sends nobody more than is durable, and the next one goes on at the end of that log. So readers can follow it.
+//! A writer sends only durable WAL, and the next writer continues at the end of that WAL. So readers can follow the next writer
+//! too.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -32,19 +33,18 @@ const RELOAD_TIMEOUT: Duration = Duration::from_secs(10);
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(120);
 /// A reader that needs longer for the rest of the log is slower than a recovery.
 const PROMOTION_TIMEOUT: Duration = Duration::from_secs(30);
-/// A promotion copies the last file of the log while clients wait. With the usual 16 MiB that is half of a failover.
+/// A promotion copies the last WAL segment while clients wait. With the usual 16 MiB that is half of a failover.
 const SEGMENT_BYTES: u64 = 4 << 20;
 
-/// Settings that stand unless a parameter group says otherwise. New log files are sparse and never used twice: the volume
-/// keeps what changed of each page, and that is least where nothing was before. A lone writer's checkpoints are too frequent to log
-/// (`checkpoints`). A tablespace lies in the volume with the rest: a link to a place of this
-/// member's would lead nowhere on another one.
+/// Settings that apply unless a parameter group says otherwise. WAL segments are sparse and never recycled: the volume keeps what
+/// changed of each page, and that is least where nothing was before. A lone writer's checkpoints are too frequent to log
+/// (`checkpoints`). A tablespace lies in the volume with the rest: a link to a place of this member's would lead nowhere on
+/// another one.
 ///
-/// Before it replays its log, a server syncs all files that it finds, one after the other. All that a mount finds is in the
-/// volume for good, and what is written later survives with the next sync of any file, as the volume has one log: asking the
-/// file system as a whole is enough.
+/// Before WAL replay, a server fsyncs all its files one by one. A single syncfs is enough here: everything that a mount finds is
+/// durable, and any fsync makes all earlier writes durable, because the volume has one log.
 ///
-/// A sync costs work on several nodes, so a commit waits a moment for others while five transactions are open.
+/// Group commit: an fsync costs work on several nodes, so a commit waits briefly for others while five transactions are open.
 ///
 /// As at AWS, vacuum leaves the rows that a reader's query still needs.
 const DEFAULTS: [(&str, &str); 10] = [
@@ -191,7 +191,7 @@ impl ClusterServer for RunningPostgres {
     }
 
     async fn stand_alone(&self) -> Result<(), EngineError> {
-        // Its configuration says whom it follows.
+        // PostgreSQL's configuration already names its upstream.
         Ok(())
     }
 
@@ -345,7 +345,7 @@ impl Member {
         Ok(true)
     }
 
-    /// Whether the writer was given more of something than this reader has room for.
+    /// Whether one of the writer's limits, such as `max_connections`, exceeds this reader's.
     async fn is_postgres_outgrown(
         &self,
         assignment: &Assignment,
@@ -418,7 +418,7 @@ impl Member {
         }
     }
 
-    /// The way to the writer.
+    /// The connection settings for replicating from the writer.
     pub(in crate::agent) fn upstream(&self, writer: SocketAddr) -> Upstream {
         Upstream {
             host: writer.ip().to_string(),

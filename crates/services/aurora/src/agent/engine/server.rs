@@ -44,11 +44,11 @@ pub(in crate::agent) struct Engine {
 pub(in crate::agent) struct Server {
     /// The operations of every SQL server.
     pub(in crate::agent) sql: Arc<dyn SqlServer>,
-    /// Those of a cluster's member.
+    /// The operations of a cluster's member.
     pub(in crate::agent) cluster: Arc<dyn ClusterServer>,
-    /// Those of an engine whose readers share the writer's files.
+    /// The operations of an engine whose readers share the writer's files.
     pub(in crate::agent) sharing: Option<Arc<dyn SharingServer>>,
-    /// Those of an engine whose readers do not.
+    /// The operations of an engine whose readers do not share the writer's files.
     pub(in crate::agent) replaceable: Option<Arc<dyn ReplaceableServer>>,
 }
 
@@ -57,13 +57,13 @@ pub(in crate::agent) struct Server {
 pub(in crate::agent) trait ReplaceableServer: Send + Sync {
     /// How far it has applied the writer's log.
     async fn applied(&self) -> Result<String, EngineError>;
-    /// Whether it gets that far in time.
+    /// Whether the reader reaches the position `applied` before the timeout.
     async fn reaches(&self, applied: &str, within: Duration) -> Result<bool, EngineError>;
     /// Closes the sessions that are between transactions.
     async fn end_idle_sessions(&self) -> Result<(), EngineError>;
 }
 
-/// A running server of an engine whose readers repeat the writer's changes block by block.
+/// A running server of an engine whose readers use physical replication.
 #[async_trait]
 pub(in crate::agent) trait SharingServer: Send + Sync {
     /// The log that a recovery of this writer would replay.
@@ -75,13 +75,13 @@ pub(in crate::agent) trait SharingServer: Send + Sync {
     /// Waits until a reader has replayed all that the writer has logged by now.
     async fn catch_up(&self, writer: &Upstream) -> Result<(), EngineError>;
 
-    /// Ends its stream and its users' sessions.
+    /// Stops replication and terminates user sessions.
     async fn stop_following(&self) -> Result<(), EngineError>;
 
-    /// Has it replay all log in its files, and pause before it takes writes.
+    /// Replays all WAL in the reader's files, and pauses before accepting writes.
     async fn begin_promotion(&self) -> Result<(), EngineError>;
 
-    /// Has it take writes.
+    /// Completes the promotion, so that the server accepts writes.
     async fn finish_promotion(&self) -> Result<(), EngineError>;
 }
 
@@ -126,7 +126,7 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Brings the accounts and functions that an earlier version of Quorate made up to date.
     async fn keep_up(&self, master_user: &str) -> Result<(), EngineError>;
 
-    /// Gives it other parameters.
+    /// Applies changed parameters to the server.
     async fn give_parameters(
         &self,
         member: &Member,
@@ -134,19 +134,19 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
         wanted: MemberParameters,
     ) -> Result<(), StepError>;
 
-    /// Tells it how far the readers are behind, unless it knows.
+    /// Passes the readers' lag to the server, unless the engine tracks that itself.
     async fn keep_lags(&self, member: &Member, assignment: &Assignment) -> Result<(), EngineError>;
 
     /// Has a reader end the sessions that hold up its replay, unless it does so by itself.
     async fn end_blockers(&self) -> Result<(), EngineError>;
 
-    /// Points it at the writer that it is to follow. True when it had another one, or none.
+    /// Sets the writer to replicate from. True if the source changed.
     async fn keep_source(&self, member: &Member, writer: SocketAddr) -> Result<bool, StepError>;
 
-    /// How it follows.
+    /// The server's replication status.
     async fn following(&self) -> Result<Following, EngineError>;
 
-    /// Whether it cannot go on, as its writer has a higher limit than it has. Started again, it has as much.
+    /// Whether replay is blocked because the writer has a higher limit than this server. A restart raises the limit to match.
     async fn is_outgrown(
         &self,
         member: &Member,
@@ -165,16 +165,16 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Has a writer stop taking writes. False if only a restart does that.
     async fn demote(&self) -> Result<bool, EngineError>;
 
-    /// Has it forget whom it followed.
+    /// Removes the server's replication source.
     async fn stand_alone(&self) -> Result<(), EngineError>;
 
-    /// Whether a writer has logged a statement that no reader can repeat, since the last call.
+    /// Whether a writer has logged a statement that no reader can replay, since the last call.
     async fn has_logged_unrepeatable(&self) -> Result<bool, EngineError>;
 
     /// Has a writer remove the logs that no follower needs. A cluster's backups are its volume's.
     async fn keep_logs(&self) -> Result<(), EngineError>;
 
-    /// Has one that takes writes do what its users configured by procedure.
+    /// Makes a writable server apply the settings that users configured through stored procedures.
     async fn keep_configuration(&self, cluster: &str) -> Result<(), EngineError>;
 
     /// The tool that brings its data to another major version, in a copy at `place`.
@@ -187,12 +187,12 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     ) -> Result<Arc<dyn UpgradeTool>, StepError>;
 }
 
-/// How an engine ends.
+/// An engine's shutdown mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::agent) enum Stop {
-    /// It ends its connections and writes what it has to.
+    /// A clean shutdown: closes connections and flushes data.
     InOrder,
-    /// As if it had crashed.
+    /// An immediate shutdown, like a crash.
     AtOnce,
 }
 
@@ -209,21 +209,21 @@ pub(in crate::agent) struct Launch {
 pub(in crate::agent) enum Part {
     /// It takes writes.
     Writes,
-    /// It writes the volume with what the writer of another cluster logs, where one is known, and takes no writes.
+    /// It replicates another cluster's writer, if one is known, into its own volume, and rejects client writes.
     Replicates(Option<SocketAddr>),
     /// It reads, and follows the writer where one is known.
     Reads(Option<SocketAddr>),
 }
 
-/// How an engine that reads stands.
+/// A reader's replication status.
 pub(in crate::agent) struct Following {
-    /// Whether it receives the writer's log at this moment.
+    /// Whether it is streaming the writer's log.
     pub(in crate::agent) streams: bool,
-    /// Whether it applies nothing of what it receives.
+    /// Whether replay is paused.
     pub(in crate::agent) paused: bool,
     /// How far it is behind, in milliseconds; none when that is unknown.
     pub(in crate::agent) lag_ms: Option<u64>,
-    /// The reason why it does not follow.
+    /// Why replication is not running.
     pub(in crate::agent) trouble: Option<String>,
 }
 

@@ -1,7 +1,7 @@
-//! Applies archived log to rebuilt pages, up to a moment or an LSN.
+//! Applies archived log to rebuilt pages, up to a point in time or an LSN.
 //!
-//! Invariant: each file follows the one before, from the base on. One that is missing, damaged, or of another place ends the
-//! restore: an older state than the one that was asked for never passes for it.
+//! Invariant: the files are contiguous from the base on. A missing, damaged or misplaced file fails the restore, so an older
+//! state is never mistaken for the requested one.
 
 use quorate_base::UnixMillis;
 use quorate_cipher::ScratchFile;
@@ -15,9 +15,9 @@ use crate::agent::transfer::rebuild::PageTarget;
 /// The point at which applying stops.
 #[derive(Debug, Clone, Copy)]
 enum Until {
-    /// The last moment that is not later than this time.
+    /// The last timestamp entry at or before this time.
     Time(UnixMillis),
-    /// This consistency point, which may lie between two moments.
+    /// This consistency point, which may lie between two timestamp entries.
     Lsn(Lsn),
 }
 
@@ -76,13 +76,13 @@ pub(super) struct Applying {
     volume: VolumeId,
     page_bytes: u32,
     to: Until,
-    /// What the base has.
+    /// The base snapshot's LSN.
     base: Lsn,
     /// Up to where files were read.
     read: Option<Lsn>,
     /// Where the log ends.
     end: Lsn,
-    /// Whether a later moment was met.
+    /// Whether a timestamp past the restore target was seen.
     is_over: bool,
 }
 
@@ -99,7 +99,7 @@ impl Applying {
         }
     }
 
-    /// Whether the moment is reached.
+    /// Whether the restore target has been reached.
     pub(super) fn is_over(&self) -> bool {
         self.is_over
     }
@@ -125,7 +125,7 @@ impl Applying {
         Ok((target, self))
     }
 
-    /// Reads a file to its end, and says up to where it is wanted.
+    /// Scans a whole file, and returns how far it must be applied.
     fn inspect(&mut self, file: &ScratchFile, number: u64) -> Result<Option<Lsn>, TransferError> {
         let mut log = RedoReader::new(file.reader())?;
         let header = log.header();
@@ -159,7 +159,7 @@ impl Applying {
         Ok(wanted)
     }
 
-    /// Refuses log that ended before the moment was reached and is not all that there should be.
+    /// Fails if the log ended before both the restore target and its expected end.
     pub(super) fn check(&self) -> Result<(), TransferError> {
         let read = self.read.unwrap_or(self.end);
         if self.is_over || read == self.end {
@@ -207,7 +207,7 @@ mod tests {
         }
     }
 
-    /// A file with a record and a moment for each LSN, at ten times its number.
+    /// A file with a record and a timestamp for each LSN, at ten times its number.
     fn file(volume: &str, after: u64, end: u64) -> ScratchFile {
         let header = RedoHeader {
             compresses: true,

@@ -1,7 +1,7 @@
-//! Has a volume begin as another one, whose pages it shares: copy on write.
+//! Creates a volume as a copy-on-write clone of another one.
 //!
-//! The segments are forked by the nodes that hold the source's (`agent/volumes`). The attempt says as of when, and keeps that
-//! readable until they have done it.
+//! The segments are forked by the nodes that hold the source's (`agent/volumes`). The attempt chooses the fork point, and keeps
+//! that readable until they have done it.
 
 use std::time::Duration;
 
@@ -24,9 +24,9 @@ use crate::decide::fork::{ForkOf, fork, may_share, unfork};
 const FORKED_WITHIN: Duration = Duration::from_secs(60);
 /// Attempts that fork; further ones copy.
 const FORKS_MAX: u32 = 2;
-/// How long is waited for the others after that: a node that is away fills its segments from the others.
+/// How long to wait for the remaining segments after the quorum. A node that is down repairs its segments from peers later.
 const OTHERS_WITHIN: Duration = Duration::from_secs(5);
-/// Time between two looks.
+/// The polling interval.
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
 impl Filling<'_> {
@@ -42,7 +42,7 @@ impl Filling<'_> {
         Ok(attempt.number <= FORKS_MAX && may_share(&source.0, others))
     }
 
-    /// Has empty segments take the place of those that an earlier attempt wanted to be forked.
+    /// Replaces the segments that an earlier attempt meant to fork with empty ones.
     pub(super) async fn place_copies(&self) -> Result<(), TransferError> {
         let catalog = &self.host.base.catalog;
         loop {
@@ -68,7 +68,7 @@ impl Filling<'_> {
         source: &VolumeId,
         attempt: &Attempt,
     ) -> Result<(), TransferError> {
-        // Where nobody writes, it tells segments what is complete for as long as they are forked.
+        // If the source has no writer, keep it open during the fork, so that its segments learn the complete LSN.
         let _opened = match attempt.reading_epoch {
             Some(epoch) => Some(self.host.open_volume(source, epoch).await?),
             None => None,
@@ -81,7 +81,7 @@ impl Filling<'_> {
         self.wait_forked().await
     }
 
-    /// Places the segments beside the source's. The epochs of those who wrote there lie behind that of the first writer here.
+    /// Places the segments beside the source's. The clone's first writer gets a higher epoch than all of the source's writers.
     async fn place_forks(
         &self,
         source: &VolumeId,
@@ -94,7 +94,7 @@ impl Filling<'_> {
             let volume = catalog.read::<Volume>(&self.volume.0).await?;
             let volume = volume.ok_or(TransferError::Overruled)?;
             let origin = volume.record.origin.as_ref();
-            // It was written, though the catalog did not answer.
+            // An earlier write succeeded, although its reply was lost.
             if origin.is_some_and(|origin| origin.view == id) {
                 return Ok(());
             }

@@ -6,7 +6,7 @@ use quorate_volume::image::PartError;
 use quorate_volume::redo::{ReadError, RedoError};
 use quorate_volume::{OpenError, PagesError};
 
-/// Why an attempt failed. Its sentence is told to users.
+/// Why an attempt failed. Its message is shown to users.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::agent) enum TransferError {
     #[error(transparent)]

@@ -18,10 +18,10 @@ use crate::agent::transfer::patience::patiently;
 use crate::agent::transfer::progress::Subject;
 use crate::agent::transfer::rebuild::{Rebuild, blocking};
 
-/// Runs of pages between two notes of the progress.
+/// Page runs between two progress reports.
 const NOTE_EVERY: u32 = 32;
 
-/// One restore on its way.
+/// A restore in progress.
 pub(super) struct Filling<'a> {
     pub(super) host: &'a Arc<AuroraHost>,
     pub(super) subject: &'a Subject,
@@ -102,7 +102,7 @@ impl AuroraHost {
             );
             let txn = records::change(&stored, &next).put(&event_id, &event);
             match self.base.catalog.commit(txn).await {
-                // Another member or tag came first.
+                // A concurrent change of a member or tag won; retry.
                 Err(CatalogError::Conflict { .. }) => {}
                 other => return Ok(other.map(|_| ())?),
             }
@@ -111,7 +111,7 @@ impl AuroraHost {
 }
 
 impl Filling<'_> {
-    /// Opens the volume that is filled, empties it and hands it to `fill`; what `fill` put is there for good afterwards.
+    /// Opens the volume that is filled, empties it and hands it to `fill`; the pages that `fill` wrote are durable afterwards.
     async fn sink(
         &self,
         attempt: &Attempt,

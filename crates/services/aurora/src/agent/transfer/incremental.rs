@@ -27,7 +27,7 @@ const INCREMENTS_MAX: u32 = 64;
 #[derive(Serialize, Deserialize)]
 pub(super) struct Listing {
     version: u32,
-    /// When the chain of log began that was open.
+    /// The start time of the log chain that was open at the snapshot.
     chain: Option<UnixMillis>,
     /// Incremental snapshots since the last full one.
     increments: u32,

@@ -11,7 +11,7 @@ use crate::agent::transfer::error::TransferError;
 const FORMAT: &str = "quorate-cluster-snapshot";
 const VERSION: u32 = 1;
 
-/// What a snapshot consists of: enough to restore it without any record of it.
+/// A snapshot's manifest, which is enough to restore it without the catalog.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Manifest {
@@ -22,7 +22,7 @@ pub(super) struct Manifest {
     pub(super) master_username: String,
     pub(super) master_verifier: PasswordVerifier,
     pub(super) database_name: Option<String>,
-    /// What the pages are as of.
+    /// The LSN as of which the pages were read.
     pub(super) lsn: Lsn,
     pub(super) page_bytes: u32,
     pub(super) pages_per_group: u64,
@@ -49,7 +49,7 @@ struct Written<M> {
     snapshot: M,
 }
 
-/// What is read first, whatever else there is.
+/// The manifest's format and version, which are parsed before the rest.
 #[derive(Deserialize)]
 struct Head {
     format: String,
@@ -112,7 +112,7 @@ impl Manifest {
 mod tests {
     use super::*;
 
-    /// As version 1 is written: what is in archives must stay readable.
+    /// A version 1 manifest: existing archives must stay readable.
     const VERSION_1: &str = r#"{
         "format": "quorate-cluster-snapshot", "version": 1, "snapshot": {
             "cluster": "c", "cluster_resource_id": "cluster-TEST", "engine_version": "15.18",

@@ -1,8 +1,8 @@
 //! Copies volumes: into the archive for snapshots, from there or from another volume for restores, and their logs all the time.
 //!
 //! Invariants
-//! - A run of the agent takes an attempt on, in the catalog, before it touches anything; another run never goes on with it.
-//! - What is copied counts with the one transaction at the end, which an attempt that was overruled cannot make.
+//! - A run of the agent claims an attempt in the catalog before it touches anything; no other run continues that attempt.
+//! - A copy takes effect with one final transaction, which a superseded attempt cannot commit.
 
 mod apply;
 mod clone;

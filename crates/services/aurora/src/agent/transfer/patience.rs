@@ -1,4 +1,4 @@
-//! Going on when the catalog has no quorum for a while: hours of copying are not thrown away for that.
+//! Retries while the catalog has no quorum, so that a short outage does not discard hours of copying.
 
 use std::future::Future;
 use std::time::Duration;
@@ -8,12 +8,12 @@ use tokio::time::Instant;
 
 use crate::agent::transfer::error::TransferError;
 
-/// How long the catalog may be away before an attempt gives up.
+/// How long the catalog may be unavailable before an attempt gives up.
 const AWAY_MAX: Duration = Duration::from_secs(600);
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Takes a step that reads or writes the catalog, again while that has no quorum. A write that was made all the same must do no
-/// harm when it is made again.
+/// Runs a catalog read or write, and retries while there is no quorum. Writes must be idempotent, because a failed one may have
+/// been applied.
 pub(super) async fn patiently<T, F>(mut step: impl FnMut() -> F) -> Result<T, TransferError>
 where
     F: Future<Output = Result<T, TransferError>>,

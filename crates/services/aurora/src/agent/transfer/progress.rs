@@ -1,4 +1,4 @@
-//! What an attempt writes into the catalog on its way.
+//! Records an attempt's progress and failure in the catalog.
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Stored, Txn, retry};
@@ -9,7 +9,7 @@ use crate::agent::host::AuroraHost;
 use crate::agent::transfer::error::TransferError;
 use crate::agent::transfer::patience::patiently;
 
-/// What is copied for.
+/// The snapshot or restore that a transfer is for.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Subject {
     /// A snapshot, by its identifier and its resource id.
@@ -19,8 +19,7 @@ pub(super) enum Subject {
 }
 
 impl AuroraHost {
-    /// Changes the attempt at something, where `change` gives another one; the attempt as it then is, if this node still is
-    /// at it.
+    /// Applies `change` to the subject's attempt. Returns the resulting attempt, if this node still owns it.
     pub(super) async fn change_attempt(
         &self,
         subject: &Subject,
@@ -75,7 +74,7 @@ impl AuroraHost {
         Ok(clusters.find(|stored| stored.record.resource_id == resource_id))
     }
 
-    /// Notes how much is copied; an error once the attempt was overruled.
+    /// Records the copy's progress. Fails once the attempt has been superseded.
     pub(super) async fn note_progress(
         &self,
         subject: &Subject,

@@ -111,7 +111,7 @@ impl<'a> Rebuild<'a> {
     }
 }
 
-/// Puts the pages of a file, of which there are so many.
+/// Writes a file's pages to the target, given their expected count.
 fn put_part<T: PageTarget>(
     mut target: T,
     file: &ScratchFile,

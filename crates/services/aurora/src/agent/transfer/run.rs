@@ -15,7 +15,7 @@ use crate::agent::host::AuroraHost;
 use crate::agent::transfer::error::TransferError;
 use crate::agent::transfer::progress::Subject;
 
-/// Longest time between two looks at the catalog.
+/// The longest interval between polls of the catalog.
 const POLL_EVERY: Duration = Duration::from_secs(1);
 
 /// The inputs of an attempt.
@@ -25,7 +25,7 @@ enum Work {
     Restore(Box<Stored<Cluster>>),
 }
 
-/// Makes this node's attempts, for ever. Attempts that were overruled are ended.
+/// Runs this node's transfer attempts forever, and cancels superseded ones.
 pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
     clear(&host);
     let mut bell = host.base.catalog.view().watch(&[String::from("rds/")]);
@@ -54,7 +54,7 @@ pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
     }
 }
 
-/// Makes an empty folder for files on their way: what an earlier run has left there is of no use.
+/// Creates an empty folder for temporary transfer files, discarding those of an earlier run.
 fn clear(host: &AuroraHost) {
     let folder = &host.config.transfers;
     let cleared = match std::fs::remove_dir_all(folder) {
@@ -132,7 +132,7 @@ async fn attempt(host: Arc<AuroraHost>, subject: Subject, number: u32, work: Wor
 }
 
 impl AuroraHost {
-    /// Takes the attempt on; none when it is over, or another run had it.
+    /// Claims the attempt. None if it has ended, or another run claimed it.
     async fn take_on(
         &self,
         subject: &Subject,
@@ -166,7 +166,7 @@ impl AuroraHost {
         }
     }
 
-    /// Notes a failure, however long that takes: nobody else can say that this run goes on no more.
+    /// Records a failure, retrying without limit: no other node can know that this run has stopped.
     async fn tell_failure(&self, subject: &Subject, run: RunOf, why: &TransferError) {
         while let Err(e) = self.note_failure(subject, run, why).await {
             tracing::debug!(error = %e, "a failure cannot be recorded yet");

@@ -18,18 +18,18 @@ use crate::agent::layout::layout_of;
 use crate::agent::transfer::error::TransferError;
 use crate::agent::transfer::patience::patiently;
 
-/// How long segments may take to know what was acknowledged.
+/// The timeout for segments to learn which writes were acknowledged.
 const VIEW_WITHIN: Duration = Duration::from_secs(60);
 /// How long the opening of a volume may take.
 const OPEN_WITHIN: Duration = Duration::from_secs(60);
 /// How long a volume may take to have as many protection groups as are needed.
 const GROUPS_WITHIN: Duration = Duration::from_secs(120);
-/// Time between two looks at a layout.
+/// The polling interval for a volume's layout.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 /// Bytes of pages that an open volume keeps in memory here: pages are written whole and never read.
 const CACHE_BYTES: usize = 4 << 20;
 
-/// Ends a task with itself.
+/// Aborts a task when dropped.
 pub(in crate::agent) struct Following(AbortHandle);
 
 impl Drop for Following {
@@ -44,14 +44,14 @@ impl AuroraHost {
         layout.ok_or(TransferError::Late("the volume is not placed"))
     }
 
-    /// Opens a view of a volume with all that was acknowledged. With an epoch the volume is opened at it first: nobody writes
-    /// it, and segments may not know what is complete.
+    /// Opens a view with all acknowledged writes. Given an epoch, first opens the volume at it: without a writer, segments may
+    /// not know the complete LSN.
     pub(in crate::agent) async fn open_view(
         self: &Arc<Self>,
         volume: &VolumeId,
         epoch: Option<Epoch>,
     ) -> Result<(Arc<VolumeView>, Following), TransferError> {
-        // Kept until the view is there: it tells segments what is complete.
+        // Keep the volume open until the view exists, so that segments learn the complete LSN.
         let _opened = match epoch {
             Some(epoch) => Some(self.open_volume(volume, epoch).await?),
             None => None,
@@ -113,7 +113,7 @@ impl AuroraHost {
         let late = |_| TransferError::Late("too few segments of the volume answer");
         let volume_open = Arc::new(opened.map_err(late)??);
         let told = volume_open.clone();
-        // Not of groups that are new: their segments have promised nothing, and this attempt may be overruled.
+        // Follow layout changes, but not new groups: their segments have promised no epoch, and this attempt may be superseded.
         let following = self.follow(volume, move |layout| {
             if layout.groups.len() == groups {
                 told.set_layout(layout);
@@ -122,7 +122,7 @@ impl AuroraHost {
         Ok((volume_open, following))
     }
 
-    /// Hands on each layout that differs from the one before.
+    /// Passes each changed layout to a callback.
     fn follow(
         self: &Arc<Self>,
         volume: &VolumeId,

@@ -24,7 +24,7 @@ use crate::agent::transfer::manifest::{Manifest, ManifestPart};
 use crate::agent::transfer::patience::patiently;
 use crate::agent::transfer::progress::Subject;
 
-/// Bytes of a file of pages from which the next one is begun.
+/// The size at which a page file is closed and the next one begins.
 const PART_BYTES: u64 = 64 << 20;
 /// Files that wait to be stored.
 const PARTS_WAITING_MAX: usize = 1;
@@ -152,7 +152,7 @@ impl AuroraHost {
             );
             let txn = Txn::new().replace(&stored, &next).put(&event_id, &event);
             match self.base.catalog.commit(txn).await {
-                // A change of its tags came first.
+                // A concurrent tag change won; retry.
                 Err(CatalogError::Conflict { .. }) => {}
                 other => return Ok(other.map(|_| ())?),
             }
@@ -192,7 +192,7 @@ fn read_parts(
     Ok(())
 }
 
-/// A file that is being written; it goes with itself.
+/// A page file that is being written. It is deleted when dropped.
 struct OpenPart(PartWriter<BufWriter<ScratchFile>>);
 
 impl OpenPart {

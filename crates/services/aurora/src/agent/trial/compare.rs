@@ -19,10 +19,10 @@ use crate::decide::trial::{Compared, TrialLog, TrialOutcome, decide_log};
 
 /// How long the log may take to reach the archive, beyond `aurora_backup_every_ms`.
 const ARCHIVED_WITHIN: Duration = Duration::from_secs(600);
-/// Time between two looks at the archiver's progress.
+/// The polling interval for the archiver's progress.
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
-/// A trial that the catalog asks of this node.
+/// A trial restore that the catalog assigns to this node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Assignment {
     pub(super) volume: VolumeId,
@@ -31,7 +31,7 @@ pub(super) struct Assignment {
     pub(super) next_page: PageId,
 }
 
-/// A share of the volume at one LSN.
+/// Checksums of a range of the volume's pages at one LSN.
 struct Sample {
     lsn: Lsn,
     share: Share,

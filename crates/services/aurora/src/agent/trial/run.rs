@@ -15,7 +15,7 @@ use crate::agent::host::AuroraHost;
 use crate::agent::trial::compare::{Assignment, try_backup};
 use crate::decide::trial::{TrialOutcome, apply_outcome};
 
-/// Time between two looks at the catalog.
+/// The polling interval for the catalog.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// Runs this node's trials, for ever. A trial that the controller has ended is stopped.

@@ -21,9 +21,9 @@ pub(super) struct Scratch {
     page_bytes: usize,
     pages_max: usize,
     range: Range<PageId>,
-    /// The place of each page in the file. Other pages are all zeros.
+    /// The slot of each page in the file. Other pages are all zeros.
     places: BTreeMap<PageId, u64>,
-    /// Places of discarded pages.
+    /// Slots freed by discarded pages.
     free: Vec<u64>,
 }
 
@@ -66,7 +66,7 @@ impl Scratch {
         Ok(())
     }
 
-    /// Finds room for a page. None if the page lies outside the range, or the range ends before it for lack of room.
+    /// Allocates a slot for a page. None if the page is outside the range, or a lack of space shrinks the range to exclude it.
     fn place_for(&mut self, page: PageId) -> Option<u64> {
         if !self.range.contains(&page) {
             return None;
@@ -77,7 +77,7 @@ impl Scratch {
         if self.places.len() >= self.pages_max {
             let last = self.places.last_key_value().map(|(last, _)| *last);
             self.range.end = last.map_or(page, |last| last.max(page));
-            // The page itself has no place to give up, if it is the highest.
+            // If the new page is itself the highest, it has no slot to free.
             self.free.push(self.places.remove(&self.range.end)?);
         }
         let end = self.places.len() as u64;

@@ -62,7 +62,7 @@ impl Region {
         region
     }
 
-    /// Does what an agent does that takes a snapshot: as of this LSN, complete so many days ago.
+    /// Completes a snapshot as an agent would: at this LSN, `days_ago` days ago.
     async fn take(&self, id: &str, lsn: u64, days_ago: u64) {
         let change = |snapshot: &mut ClusterSnapshot| {
             snapshot.status = SnapshotStatus::Available;

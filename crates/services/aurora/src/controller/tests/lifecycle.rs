@@ -1,4 +1,4 @@
-//! A cluster comes to life, stops, starts, changes, goes.
+//! A cluster's lifecycle: create, stop, start, modify, delete.
 
 use std::collections::BTreeSet;
 
@@ -128,7 +128,7 @@ async fn a_member_that_is_added_while_the_last_one_leaves_is_the_writer() {
         .change(|cluster| {
             let last = cluster.members.get_mut("m1").unwrap();
             last.desired = MemberDesired::Deleted;
-            // Its node has let go of it, and the controller has not looked since.
+            // Its node has released it, and the controller has not polled since.
             last.node = None;
             last.address = None;
             let member = asked(2).members.remove("m2").unwrap();

@@ -130,7 +130,7 @@ impl Region {
         }
     }
 
-    /// A region whose cluster has come to life.
+    /// A region whose cluster is running.
     pub(super) async fn running(members: u16) -> Region {
         let region = Region::new(&asked(members)).await;
         region.settle().await;
@@ -246,7 +246,7 @@ impl Region {
         report
     }
 
-    /// The writer counts by the present membership, and every incoming copy is filled that is not said to be filling.
+    /// The writer's report: it uses the current membership, and every incoming copy has caught up unless it is marked as filling.
     fn writer_report(&self, cluster: &Cluster, volume: &Volume) -> WriterReport {
         let is_filled = |group: &Group| {
             let incoming = group.replacement().map(|(incoming, _)| incoming.copy);

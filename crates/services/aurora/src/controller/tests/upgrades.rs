@@ -1,4 +1,4 @@
-//! A cluster gets another major version: a snapshot first, then its writer's agent brings the data over.
+//! A cluster gets another major version: a snapshot first, then its writer's agent upgrades the data.
 
 use quorate_rds::clusters::model::{Cluster, ClusterSnapshot, ClusterStatus, ClusterUpgrade};
 use quorate_rds::clusters::records::{self, At};

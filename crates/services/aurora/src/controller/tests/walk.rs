@@ -1,4 +1,4 @@
-//! Faults, orders, decisions and agents in any order: what must hold at each moment, and that all ends well.
+//! Random interleavings of faults, requests, decisions and agents. Checks invariants at each step, and recovery at the end.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,7 +49,7 @@ fn act() -> impl Strategy<Value = Act> {
 /// A region with what has happened in it.
 struct Walk {
     region: Region,
-    /// Who mounted at each epoch.
+    /// The member and node that mounted the volume at each epoch.
     mounted: BTreeMap<Epoch, (String, NodeId)>,
     epoch: Epoch,
 }
@@ -163,7 +163,7 @@ impl Walk {
         }
     }
 
-    /// Every node returns; whoever should run does in the end.
+    /// Brings all nodes back, and checks that every member that should run eventually does.
     async fn end(mut self) {
         self.region.away.clear();
         for _ in 0..ENDINGS_MAX {

@@ -1,4 +1,4 @@
-//! Who becomes the writer, case by case.
+//! Tests of the choice of writer.
 
 use quorate_base::Epoch;
 use quorate_rds::clusters::fixture;
@@ -19,7 +19,7 @@ fn decide(cluster: &Cluster, alive: &str, writer_gave_up: bool) -> WriterDecisio
     })
 }
 
-/// The same, where too few segments are on nodes that are alive.
+/// Decides while the volume has no write quorum of live segments.
 fn decide_unwritable(cluster: &Cluster, alive: &str, writer_gave_up: bool) -> WriterDecision {
     let alive = alive.chars().map(fixture::node).collect();
     decide_writer(&WriterFacts {

@@ -23,7 +23,7 @@ impl<'a> Body<'a> {
         }
     }
 
-    /// Its members.
+    /// The body's top-level fields.
     pub(crate) fn fields(&self) -> Fields<'_> {
         match &self.0 {
             Json::Map(members) => Fields::of(members),

@@ -1,4 +1,4 @@
-//! Members that are read and held against the model in one step, for operations that tell of one violation at a time.
+//! Reads and validates request parameters in one step, for operations that report one violation at a time.
 
 use quorate_base::UnixMillis;
 
@@ -7,7 +7,7 @@ use crate::api::constraints::{Fields, Json, Place, Violations, table_of};
 use crate::api::context::Context;
 use crate::api::error::ApiError;
 
-/// Holds one member against the model.
+/// Validates one parameter against AWS's API model.
 pub(crate) fn check(
     name: &str,
     rule: impl FnOnce(&mut Violations, &Place<'_>),
@@ -17,7 +17,7 @@ pub(crate) fn check(
     violations.finish()
 }
 
-/// The value of a member that must be there.
+/// The value of a required parameter.
 pub(crate) fn required<T>(name: &str, value: Option<T>) -> Result<T, ApiError> {
     check(name, |violations, at| {
         violations.required(at, value.as_ref())
@@ -38,12 +38,12 @@ pub(crate) fn below_table<'t>(
 }
 
 impl<'j> Fields<'j> {
-    /// A text that must be there.
+    /// Reads a required string.
     pub(crate) fn text(&self, name: &str) -> Result<&'j str, ApiError> {
         required(name, self.string(name)?)
     }
 
-    /// A text of a bounded length.
+    /// Reads a string of bounded length.
     pub(crate) fn bounded(&self, name: &str, max: usize) -> Result<Option<String>, ApiError> {
         let text = self.string(name)?;
         check(name, |violations, at| {
@@ -52,7 +52,7 @@ impl<'j> Fields<'j> {
         Ok(text.map(str::to_owned))
     }
 
-    /// One of some words.
+    /// Reads an enum value, which must be one of `words`.
     pub(crate) fn choice(&self, name: &str, words: &[&str]) -> Result<Option<&'j str>, ApiError> {
         let checked =
             |word| check(name, |violations, at| violations.one_of(at, word, words)).map(|()| word);
@@ -89,7 +89,7 @@ impl<'j> Fields<'j> {
     /// A time, which is sent in seconds since 1970.
     pub(crate) fn time(&self, name: &str) -> Result<Option<UnixMillis>, ApiError> {
         if let Some(Json::Decimal(seconds)) = self.get(name) {
-            // A cast stops at the edges.
+            // The cast saturates.
             return Ok(Some(UnixMillis((seconds * 1e6).round() as u64 / 1_000)));
         }
         Ok(self

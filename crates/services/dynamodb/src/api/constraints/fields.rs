@@ -1,34 +1,34 @@
-//! The members of a JSON object, read as the types that AWS's model gives them.
+//! The fields of a JSON object, read as the types that AWS's model gives them.
 //!
-//! The messages are those that AWS gives, observed by public tests that run against it. A member that is `null` is a
-//! member that is not there. A member that the operation does not know is refused: it may be a part of AWS's API that this
-//! region lacks, and what was asked for is never left out silently.
+//! The messages are those that AWS gives, observed by public tests that run against it. A `null` field counts as absent. A field
+//! that the operation does not know is refused: it may be a part of AWS's API that this region lacks, and a request is never
+//! silently ignored.
 
 use std::sync::atomic::Ordering;
 
 use crate::api::constraints::json::{Json, Member};
 use crate::api::error::ApiError;
 
-/// What AWS's messages call the classes of its own shapes.
+/// The Java package of the shapes that AWS's error messages name.
 const PACKAGE: &str = "com.amazonaws.dynamodb.v20120810";
 
 const UNEXPECTED_MAP: &str = "Start of structure or map found where not expected";
 const UNEXPECTED_FIELD: &str = "Unexpected field type";
 const UNEXPECTED_VALUE: &str = "Unexpected value type in payload";
 
-/// A JSON object's members.
+/// A JSON object's fields.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Fields<'j> {
     members: &'j [Member<'j>],
 }
 
 impl<'j> Fields<'j> {
-    /// These members.
+    /// Wraps a JSON object's fields.
     pub(crate) fn of(members: &'j [Member<'j>]) -> Fields<'j> {
         Fields { members }
     }
 
-    /// A member's value; of a name that comes twice, the last.
+    /// A field's value; the last one if the name is repeated.
     pub(crate) fn get(&self, name: &str) -> Option<&'j Json<'j>> {
         let mut found = None;
         for member in self.members.iter().filter(|m| m.name == name) {
@@ -38,31 +38,31 @@ impl<'j> Fields<'j> {
         found.filter(|v| !v.is_null())
     }
 
-    /// Every member was asked for. To be called once the request is read.
+    /// Checks that the handler has read every field. Call it after parsing the request.
     ///
     /// # Errors
-    /// `ValidationException` with the name of one that was not.
+    /// `ValidationException` with the name of an unknown field.
     pub(crate) fn all_known(&self) -> Result<(), ApiError> {
         let unknown = self.members.iter().find_map(Member::unasked);
         unknown.map_or(Ok(()), |name| Err(ApiError::not_offered(name)))
     }
 
-    /// A text.
+    /// Reads a string field.
     pub(crate) fn string(&self, name: &str) -> Result<Option<&'j str>, ApiError> {
         self.get(name).map(string_of).transpose()
     }
 
-    /// A truth value.
+    /// Reads a boolean field.
     pub(crate) fn boolean(&self, name: &str) -> Result<Option<bool>, ApiError> {
         self.get(name).map(boolean_of).transpose()
     }
 
-    /// A whole number that AWS keeps in 32 bits.
+    /// Reads a 32-bit integer field.
     pub(crate) fn integer(&self, name: &str) -> Result<Option<i64>, ApiError> {
         self.get(name).map(|v| number_of(v, "Integer")).transpose()
     }
 
-    /// A whole number that AWS keeps in 64 bits.
+    /// Reads a 64-bit integer field.
     pub(crate) fn long(&self, name: &str) -> Result<Option<i64>, ApiError> {
         self.get(name).map(|v| number_of(v, "Long")).transpose()
     }
@@ -94,7 +94,7 @@ impl<'j> Fields<'j> {
         list.iter().map(element).collect::<Result<_, _>>().map(Some)
     }
 
-    /// A list of structures; an element that is `null` has no members. `shape` is AWS's name for one of them.
+    /// A list of structures; an element that is `null` has no fields. `shape` is AWS's name for one of them.
     pub(crate) fn structures(
         &self,
         name: &str,
@@ -107,7 +107,7 @@ impl<'j> Fields<'j> {
         list.iter().map(element).collect::<Result<_, _>>().map(Some)
     }
 
-    /// The structure that an element of a list or a value of a map is; `null` has no members.
+    /// Reads a list element or map value as a structure; `null` has no fields.
     pub(crate) fn element(value: &'j Json<'j>, shape: &str) -> Result<Fields<'j>, ApiError> {
         match value {
             Json::Null => Ok(Fields::default()),
@@ -116,7 +116,7 @@ impl<'j> Fields<'j> {
     }
 }
 
-/// A text.
+/// Reads a value as a string.
 pub(crate) fn string_of<'j>(value: &'j Json<'j>) -> Result<&'j str, ApiError> {
     match value {
         Json::Text(text) => Ok(text),

@@ -29,22 +29,22 @@ pub(crate) enum Json<'a> {
     Text(Cow<'a, str>),
     /// A list.
     List(Vec<Json<'a>>),
-    /// Members in the order of the body. A name that comes twice is kept twice; readers take the last.
+    /// Fields in the order of the body. A name that comes twice is kept twice; readers take the last.
     Map(Vec<Member<'a>>),
 }
 
-/// A member of a JSON object.
+/// A field of a JSON object.
 #[derive(Debug)]
 pub(crate) struct Member<'a> {
     pub(super) name: Cow<'a, str>,
     pub(super) value: Json<'a>,
-    /// Whether a reader has asked for it.
+    /// Whether the handler has read this field.
     pub(super) asked: AtomicBool,
 }
 
 impl Member<'_> {
-    /// The name of a member that has a value and that nobody asked for, here or further inside. AWS's members begin
-    /// with a capital; whatever else is there is no part of its API, and AWS does not look at it either.
+    /// The name of a non-null field that the handler never read, at any depth. AWS's field names begin with a capital; other
+    /// fields are ignored, as at AWS.
     pub(super) fn unasked(&self) -> Option<&str> {
         if self.value.is_null() || !self.name.starts_with(|c: char| c.is_ascii_uppercase()) {
             return None;
@@ -67,12 +67,12 @@ impl<'a> Json<'a> {
         Some(value)
     }
 
-    /// Whether it is `null`, which AWS takes for a member that is not there.
+    /// Whether the value is `null`, which AWS treats as an absent field.
     pub(crate) fn is_null(&self) -> bool {
         matches!(self, Json::Null)
     }
 
-    /// The members of an object by name; of a name that comes twice, the last.
+    /// An object's fields by name; the last one wins if a name is repeated.
     pub(crate) fn members(&self) -> BTreeMap<&str, &Json<'a>> {
         let members = match self {
             Json::Map(members) => members.iter(),
@@ -81,7 +81,7 @@ impl<'a> Json<'a> {
         members.map(|m| (&*m.name, &m.value)).collect()
     }
 
-    /// The name of a member in here that nobody asked for.
+    /// The name of a nested field that the handler never read.
     fn unasked(&self) -> Option<&str> {
         match self {
             Json::List(list) => list.iter().find_map(Json::unasked),
@@ -166,7 +166,7 @@ impl<'de> Visitor<'de> for Seed<'_> {
     }
 }
 
-/// Parses a member's name.
+/// Parses a field's name.
 struct Name;
 
 impl<'de> DeserializeSeed<'de> for Name {

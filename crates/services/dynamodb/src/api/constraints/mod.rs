@@ -1,8 +1,8 @@
-//! What AWS's model of the API says about a request's members: types, lengths, sets of values.
+//! The constraints of AWS's API model on request parameters: types, lengths and enum values.
 //!
-//! A handler reads its whole request through [`Fields`] first, where a member of the wrong type is a
-//! `SerializationException`; then it shows each member to [`Violations`], which gives one `ValidationException` for all
-//! that do not satisfy the model; only then it looks at what the request means.
+//! A handler first reads its whole request through [`Fields`], where a wrong type is a `SerializationException`. It then checks
+//! each parameter with [`Violations`], which gives one `ValidationException` for all violated constraints. Semantic validation
+//! comes last.
 
 mod body;
 mod checked;

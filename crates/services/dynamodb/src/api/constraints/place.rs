@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// A place in a request. Lives on the stack and costs nothing until it is written.
+/// The path of a value in a request. It lives on the stack, and costs nothing until it is formatted.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Place<'a> {
     parent: Option<&'a Place<'a>>,
@@ -17,7 +17,7 @@ enum Step<'a> {
 }
 
 impl<'a> Place<'a> {
-    /// A member of the request, by AWS's name for it.
+    /// A top-level request parameter, by AWS's name for it.
     pub(crate) const fn of(name: &'a str) -> Place<'a> {
         Place {
             parent: None,
@@ -25,7 +25,7 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// The name of a member of the request itself, as AWS's model spells it.
+    /// The name of a top-level request parameter, as AWS's model spells it.
     pub(super) const fn top_name(&self) -> Option<&'a str> {
         match (self.parent, self.step) {
             (None, Step::Member(name)) => Some(name),
@@ -33,7 +33,7 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// The whole of it with names as AWS's model spells them.
+    /// The full path, with names as AWS's model spells them.
     pub(super) fn as_modelled(&self) -> String {
         let parent = self.parent.map(|parent| parent.as_modelled() + ".");
         let step = match self.step {
@@ -44,7 +44,7 @@ impl<'a> Place<'a> {
         parent.unwrap_or_default() + &step
     }
 
-    /// A member of the structure here.
+    /// A field of the structure at this path.
     pub(crate) const fn member(&'a self, name: &'a str) -> Place<'a> {
         Place {
             parent: Some(self),

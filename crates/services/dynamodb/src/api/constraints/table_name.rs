@@ -14,7 +14,7 @@ const NAME_LENGTH_MAX: usize = 255;
 
 const AT: Place<'static> = Place::of("TableName");
 
-/// The `TableName` of an operation on tables, which AWS asks for before it looks at anything else.
+/// The `TableName` of an operation on tables, which AWS requires before it validates anything else.
 ///
 /// # Errors
 /// `ValidationException` when it is not there.
@@ -26,7 +26,7 @@ pub(crate) fn required_table_name(value: Option<&str>) -> Result<&str, ApiError>
     })
 }
 
-/// What the model says about a name or an ARN; operations on items call it also for a name that is not there.
+/// Checks a table name or ARN against AWS's model. Operations on items also call it for a missing name.
 pub(crate) fn check_table_name(violations: &mut Violations, value: Option<&str>) {
     check_table_name_at(violations, &AT, value);
 }

@@ -1,4 +1,4 @@
-//! Bodies of every form, and the words for the wrong ones.
+//! Tests of request bodies of every form, and of the error messages for invalid ones.
 
 use bytes::Bytes;
 
@@ -11,7 +11,7 @@ fn message<T: std::fmt::Debug>(result: Result<T, ApiError>) -> String {
     error.message
 }
 
-/// Reads the member `m` of a body.
+/// Reads the field `m` of a body.
 fn read<T>(
     json: &str,
     read: impl FnOnce(&Fields<'_>) -> Result<T, ApiError>,

@@ -1,18 +1,18 @@
-//! All members of a request that do not satisfy AWS's model, told in one `ValidationException`.
+//! Reports all request parameters that violate AWS's model in one `ValidationException`.
 
 use std::fmt::Display;
 
 use crate::api::constraints::place::Place;
 use crate::api::error::ApiError;
 
-/// AWS tells of ten at most.
+/// AWS reports at most ten violations.
 const TOLD_MAX: usize = 10;
 
-/// Collects what does not satisfy the model.
+/// Collects constraint violations.
 ///
-/// AWS has two layers of checks, each with words of its own. For operations on single items, Query and Scan the newer one
-/// looks at lengths and ranges first: it names the member as the model spells it, tells no value, and what else is wrong is
-/// not told beside it. A request that lacks a member only sees the older one. Source: captures of October and November 2026
+/// AWS has two layers of validation, each with its own messages. For operations on single items, Query and Scan the newer one
+/// checks lengths and ranges first: it names the parameter as the model spells it, omits the value, and reports no other
+/// violations. A request that lacks a required parameter only sees the older one. Source: captures of October and November 2026
 /// from all regions in github.com/paritysuite/dynamodb-conformance.
 #[derive(Debug, Default)]
 pub(crate) struct Violations {
@@ -22,21 +22,21 @@ pub(crate) struct Violations {
 
 #[derive(Debug)]
 struct Violation {
-    /// In the words of the older layer.
+    /// The message of AWS's older validation layer.
     text: String,
-    /// In those of the newer one, which is the first to see it.
+    /// The message of the newer validation layer, which runs first.
     newer: Option<String>,
-    /// Whether a member is missing.
+    /// Whether a required parameter is missing.
     missing: bool,
 }
 
 impl Violations {
-    /// None yet, of an operation that the older layer checks.
+    /// An empty collector, for an operation that AWS's older validation layer checks.
     pub(crate) fn new() -> Violations {
         Violations::default()
     }
 
-    /// None yet, of an operation that the newer layer checks first.
+    /// An empty collector, for an operation that AWS's newer validation layer checks first.
     pub(crate) fn newer() -> Violations {
         Violations {
             newer: true,
@@ -44,7 +44,7 @@ impl Violations {
         }
     }
 
-    /// The member must be there.
+    /// The parameter is required.
     pub(crate) fn required<T: ?Sized>(&mut self, at: &Place<'_>, value: Option<&T>) {
         if value.is_none() {
             let text = told("null", at, "Member must not be null");
@@ -72,7 +72,7 @@ impl Violations {
         }
     }
 
-    /// The collection must have a size from `min` to `max`. The newer layer tells where it is in whole.
+    /// The collection must have a size from `min` to `max`. The newer layer reports its full path.
     pub(crate) fn inner_size(&mut self, at: &Place<'_>, size: usize, min: usize, max: usize) {
         if let Some(constraint) = size_constraint(size, min, max) {
             let name = at.as_modelled();
@@ -93,7 +93,7 @@ impl Violations {
         }
     }
 
-    /// The text must be one of these, which are in the order in which AWS tells them.
+    /// The text must be one of these, which are in the order in which AWS lists them.
     pub(crate) fn one_of(&mut self, at: &Place<'_>, text: &str, set: &[&str]) {
         if !set.contains(&text) {
             let set = set.join(", ");
@@ -121,7 +121,7 @@ impl Violations {
         }
     }
 
-    /// Adds one in the words of the older layer; `value` is `null` or in quotes.
+    /// Adds a violation with the older layer's message; `value` is `null` or in quotes.
     pub(crate) fn add(&mut self, value: impl Display, at: &Place<'_>, constraint: impl Display) {
         self.push(told(value, at, constraint), None, false);
     }
@@ -144,10 +144,10 @@ impl Violations {
         }
     }
 
-    /// Nothing was found.
+    /// Succeeds if there are no violations.
     ///
     /// # Errors
-    /// `ValidationException` with all that was found by the layer that speaks.
+    /// `ValidationException` with all violations of the validation layer that applies.
     pub(crate) fn finish(self) -> Result<(), ApiError> {
         let mut told: Vec<&str> = Vec::new();
         if !self.found.iter().any(|v| v.missing) {
@@ -170,7 +170,7 @@ impl Violations {
     }
 }
 
-/// What a size does not satisfy.
+/// The constraint that a size violates.
 fn size_constraint(size: usize, min: usize, max: usize) -> Option<String> {
     if size < min {
         Some(format!(

@@ -1,4 +1,4 @@
-//! Whether an operation on items is let in under the throughput of its table and indexes, and what it is charged.
+//! Admission control: throttles item operations by the throughput of their table and indexes, and charges their capacity units.
 //!
 //! A provisioned table keeps 300 s of units that were not used, as AWS does. A table on demand is limited where maxima are
 //! set, and nowhere else.
@@ -23,12 +23,12 @@ use crate::throttle::{Key, Limit, Limits, Side, UNIT};
 
 /// AWS's "5 minutes (300 seconds) of unused read and write capacity".
 const BURST_S: u64 = 300;
-/// Maxima on demand are no reservation: nothing is saved up.
+/// On-demand maximum throughput is not a reservation, so no burst capacity accumulates.
 const ON_DEMAND_BURST_S: u64 = 1;
 /// As at AWS, Contributor Insights counts a write unit as three read units.
 const WRITE_WEIGHT: u64 = 3;
 
-/// What was taken for an operation, by limit. One that fails has cost that much.
+/// The capacity that an admitted operation drew from each limit. A failed operation costs that much.
 #[must_use]
 #[derive(Default)]
 pub(crate) struct Admitted {
@@ -38,7 +38,7 @@ pub(crate) struct Admitted {
     contributors: Vec<Contributor>,
 }
 
-/// Lets a read of the table (`IndexNumber::TABLE`) or of one of its global indexes in.
+/// Admits a read of the table (`IndexNumber::TABLE`) or of a GSI.
 ///
 /// # Errors
 /// AWS's throttling exceptions.
@@ -62,7 +62,7 @@ pub(crate) async fn read<'k>(
     Ok(gate.admitted)
 }
 
-/// Lets a write in, under the limits of the table and of the global indexes that it may change.
+/// Admits a write under the limits of the table and of the GSIs that it may change.
 ///
 /// # Errors
 /// As `read`.
@@ -112,14 +112,14 @@ impl Admitted {
         }
     }
 
-    /// Takes it back: the operation was not made.
+    /// Refunds the capacity of an operation that was not executed.
     pub(crate) fn give_back(self, context: &Context<'_>) {
         for (key, estimate) in self.held {
             context.region.limits.settle(key, estimate, 0);
         }
     }
 
-    /// Charges a write: what local indexes cost is the table's.
+    /// Charges a write. The cost of LSIs counts against the table.
     pub(crate) fn settle_write(
         self,
         context: &Context<'_>,
@@ -207,7 +207,7 @@ fn count(context: &Context<'_>, of: Of, metric: &'static str, units: Units) {
         .count(of, metric, units.millis() as f64 / UNIT as f64);
 }
 
-/// Lets the actions of a transaction in, all or none.
+/// Admits a transaction's actions, all or none.
 ///
 /// # Errors
 /// `TransactionCanceledException` with a reason for each action.
@@ -244,7 +244,7 @@ pub(crate) fn is_throttled(e: &ApiError) -> bool {
     )
 }
 
-/// The reason of a cancelled transaction that says the same.
+/// Converts a throttling error to a transaction's cancellation reason.
 pub(crate) fn cancellation_reason(e: ApiError) -> (&'static str, Map<String, Value>) {
     let code = match e.code {
         "ThrottlingException" => "ThrottlingError",
@@ -254,7 +254,7 @@ pub(crate) fn cancellation_reason(e: ApiError) -> (&'static str, Map<String, Val
     (code, [words].into_iter().collect())
 }
 
-/// One operation before the limits that it has to pass.
+/// The admission check of one operation against its throughput limits.
 struct Gate<'a> {
     context: &'a Context<'a>,
     route: &'a TableRoute,
@@ -340,7 +340,7 @@ fn limit_of(billing: Billing, throughput: &Throughput, side: Side) -> Option<Lim
     }
 }
 
-/// AWS's words. Source: the cancellation reasons of `TransactWriteItems` in the API reference, which list them all.
+/// AWS's throttling message. Source: the cancellation reasons of `TransactWriteItems` in the API reference, which list them all.
 fn refusal(billing: Billing, index: IndexNumber) -> ApiError {
     match (billing, index) {
         (Billing::PayPerRequest, _) => ApiError::throttling(
@@ -377,7 +377,7 @@ fn may_change(record: &TableRecord, index: &GlobalIndex, op: &WriteOp) -> bool {
                 Projection::KeysOnly => false,
                 Projection::Include(names) => names.iter().any(|n| n == name),
             };
-            // The table's own keys may be all that the index wants: then the update may make the item.
+            // The index may need only the table's key attributes. An update that creates the item then adds an index row.
             let of_table = |name: &str| record.keys.iter().any(|key| key.name == name);
             index.keys.iter().all(|key| of_table(&key.name))
                 || update

@@ -1,4 +1,4 @@
-//! What operations on items answer.
+//! The responses of operations on items.
 
 use serde::Serialize;
 use serde_json::{Value, json};

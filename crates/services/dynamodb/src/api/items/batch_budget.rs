@@ -10,7 +10,7 @@ const ANSWER_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Bytes of the items of one partition in it.
 const PARTITION_BYTES_MAX: u64 = 1024 * 1024;
 
-/// What is left of an answer.
+/// The space left in a response.
 #[derive(Debug)]
 pub(super) struct ResponseBudget {
     whole: u64,
@@ -25,8 +25,8 @@ impl ResponseBudget {
         }
     }
 
-    /// Takes room for the item at that position. An item that does not fit ends its partition's part, or the whole
-    /// answer, so that items come in the order of their keys.
+    /// Reserves space for the item at that position. An item that does not fit ends its partition's part, or the whole answer, so
+    /// that items come in the order of their keys.
     pub(super) fn take(&mut self, table: &TableRoute, to: &Position, bytes: u64) -> bool {
         let partition = table.at(IndexNumber::TABLE, to.position);
         let number = partition.map_or(PartitionNumber::default(), |p| p.number);

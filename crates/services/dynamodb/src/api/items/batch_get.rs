@@ -36,7 +36,7 @@ struct Part {
     asked: KeysInput,
 }
 
-/// What became of one key.
+/// The result of reading one key.
 type Fetched = Result<(Option<Item>, u64), RouteError>;
 
 pub(crate) async fn batch_get_item(
@@ -159,7 +159,7 @@ async fn fetch_all(
             });
         }
     }
-    // An answer says what was left out; when that is everything, AWS answers the error in its place.
+    // A response lists the unprocessed keys. If none was processed, AWS returns the error instead.
     if let (true, Some(e)) = (under_way.is_empty(), refused) {
         return Err(e);
     }
@@ -181,7 +181,7 @@ async fn fetch_all(
     Ok(fetched)
 }
 
-/// What a part contributes to the answer.
+/// One table's contribution to the response.
 #[derive(Default)]
 struct Taken {
     items: Vec<Value>,
@@ -207,7 +207,7 @@ fn take(part: &Part, fetched: Vec<Fetched>, space: &mut ResponseBudget) -> Resul
     Ok(taken)
 }
 
-/// The part of `UnprocessedKeys`: what was asked, with the keys that are left.
+/// A table's entry in `UnprocessedKeys`: its request, with the remaining keys.
 fn again(asked: &KeysInput, left: Vec<Item>) -> Value {
     let mut part = Map::new();
     part.insert(String::from("Keys"), left.iter().map(item_value).collect());

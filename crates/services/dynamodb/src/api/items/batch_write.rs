@@ -142,7 +142,7 @@ async fn write_all(
             (one, admitted, answer)
         });
     }
-    // An answer says what was left out; when that is everything, AWS answers the error in its place.
+    // A response lists the unprocessed items. If none was processed, AWS returns the error instead.
     if let (true, Some(e)) = (under_way.is_empty(), refused) {
         return Err(e);
     }
@@ -166,7 +166,7 @@ async fn write_all(
                     part.metrics.push(collection_metrics(&key, bytes));
                 }
             }
-            // The caller is to write it again, as after throttling.
+            // The caller should retry the write, as after throttling.
             Ok(Answer::NotWritten(NotWritten::Conflict | NotWritten::ReplicatedConflict))
             | Err(RouteError::Unavailable(_) | RouteError::Unknown(_)) => {
                 part.left.push(again(&one.write));

@@ -7,7 +7,7 @@ use crate::api::error::ApiError;
 /// Why each action cannot be carried out, where there is a reason.
 pub(crate) type Reasons = Vec<Option<ApiError>>;
 
-/// `TransactionCanceledException` with these reasons, each a code and the members beside it.
+/// `TransactionCanceledException` with these reasons, each a code and its other fields.
 pub(crate) fn cancelled_because(
     reasons: impl IntoIterator<Item = (&'static str, Map<String, Value>)>,
 ) -> ApiError {
@@ -43,7 +43,7 @@ pub(crate) fn cancel_for(reasons: &Reasons) -> Result<(), ApiError> {
     })))
 }
 
-/// What a batch and the reasons of a transaction call an error.
+/// An error's code as batch responses and cancellation reasons spell it.
 pub(crate) fn code(code: &'static str) -> &'static str {
     match code {
         "ValidationException" => "ValidationError",

@@ -36,7 +36,7 @@ pub(crate) struct Units {
 }
 
 impl Units {
-    /// What reading so many bytes costs.
+    /// The read capacity units for this many bytes.
     pub(crate) fn read(bytes: u64, strong: bool) -> Units {
         let units = bytes.div_ceil(READ_UNIT_BYTES).max(1);
         Units {
@@ -44,7 +44,7 @@ impl Units {
         }
     }
 
-    /// What writing an item of so many bytes costs.
+    /// The write capacity units for an item of this size.
     pub(crate) fn write(bytes: u64) -> Units {
         Units::whole(bytes.div_ceil(WRITE_UNIT_BYTES).max(1))
     }
@@ -88,13 +88,13 @@ pub(crate) enum Side {
     Write,
 }
 
-/// What one operation cost on one table.
+/// The capacity that one operation consumed on one table.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Consumed {
     pub(crate) table: Units,
     pub(crate) local: BTreeMap<String, Units>,
     pub(crate) global: BTreeMap<String, Units>,
-    /// What refused statements of a batch cost: part of the total, and of neither the table's units nor an index's.
+    /// The cost of a batch's refused statements: part of the total, and of neither the table's units nor an index's.
     pub(crate) refused: Units,
 }
 
@@ -122,8 +122,8 @@ impl Consumed {
         }
     }
 
-    /// The same, at the price of a transaction: the table's units count twice, those of indexes once. AWS's guide does
-    /// not say so of indexes; measured (dynoxide's `tests/transact_index_capacity`, August 2026).
+    /// The cost within a transaction: the table's units count twice, those of indexes once. AWS's guide does not say so of
+    /// indexes; measured (dynoxide's `tests/transact_index_capacity`, August 2026).
     pub(crate) fn doubled(&self) -> Consumed {
         let mut twice = self.clone();
         twice.table = self.table.plus(self.table);
@@ -138,7 +138,7 @@ impl Consumed {
             .fold(self.table.plus(self.refused), |sum, units| sum.plus(*units))
     }
 
-    /// The member `ConsumedCapacity`; `side` is named by transactions only.
+    /// The response field `ConsumedCapacity`; `side` is named by transactions only.
     pub(crate) fn json(&self, table: &str, report: Report, side: Option<Side>) -> Option<Value> {
         if report == Report::None {
             return None;

@@ -1,4 +1,4 @@
-//! What AWS's model and its documentation refuse before a table is looked at.
+//! Request validation that needs no table, following AWS's model and documentation.
 
 use crate::api::constraints::{Place, Violations, check_table_name, required_table_name, table_of};
 use crate::api::context::Context;

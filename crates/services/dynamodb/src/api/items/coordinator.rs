@@ -1,8 +1,8 @@
-//! Transactions: prepare at every partition, decide at the ledger, finish at every partition.
+//! Two-phase commit: prepare at every partition, decide at the ledger, finish at every partition.
 //!
 //! Invariants
 //! - Nobody but this coordinator asks to commit its transaction, and only after every partition has prepared it.
-//! - What is not decided is aborted, by this coordinator or, when it is gone, by the partitions (`host::transactions`).
+//! - An undecided transaction is aborted, by this coordinator or, when it is gone, by the partitions (`host::transactions`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,9 +24,9 @@ use crate::messages::{Answer, Decision, NotWritten, Op};
 use crate::model::{IndexNumber, PartitionNumber};
 use crate::routing::{Destination, PartitionCalls, Position, RouteError};
 
-/// Longest time for which a transaction whose partitions move or elect is begun again.
+/// How long a transaction is retried while its partitions move or elect leaders.
 const BEGIN_AGAIN: Duration = Duration::from_secs(8);
-/// Pause before it is.
+/// The delay between a transaction's retries.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// One action of a transaction.
@@ -34,7 +34,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 pub(crate) struct Action {
     /// Where its item is.
     pub(crate) position: Position,
-    /// What is done to it.
+    /// The operation on the item.
     pub(crate) write: WriteOp,
     /// Whether a failed condition is to show the item.
     pub(crate) show_old: bool,
@@ -48,7 +48,7 @@ struct Part {
     writes: Vec<WriteOp>,
 }
 
-/// What a try came to.
+/// The outcome of one attempt.
 enum Tried {
     Committed(Vec<WriteAnswer>),
     /// Not done: why, for each action that has a reason.
@@ -60,7 +60,7 @@ enum Tried {
 /// Carries out the actions, all or none.
 ///
 /// # Errors
-/// `TransactionCanceledException` with a reason for each action; `InternalServerError` when it is not known what became of it.
+/// `TransactionCanceledException` with a reason for each action; `InternalServerError` when the outcome is unknown.
 pub(crate) async fn write(
     context: &Context<'_>,
     actions: &[Action],
@@ -177,7 +177,7 @@ async fn decide(
     Ok(Tried::Committed(answers))
 }
 
-/// The actions by the partitions that have their items at this moment.
+/// Groups the actions by the partitions that currently own their items.
 fn parts(calls: &PartitionCalls, actions: &[Action]) -> Result<Vec<Part>, ApiError> {
     let mut parts: BTreeMap<(PartitionNumber, String), Part> = BTreeMap::new();
     for (place, action) in actions.iter().enumerate() {
@@ -260,7 +260,7 @@ async fn finish(
 async fn joined<T: 'static>(mut under_way: JoinSet<T>) -> Vec<T> {
     let mut done = Vec::with_capacity(under_way.len());
     while let Some(joined) = under_way.join_next().await {
-        // A task that panicked has no answer: who counts them misses it.
+        // A task that panicked yields no result, which the caller notices by the count.
         done.extend(joined.ok());
     }
     done

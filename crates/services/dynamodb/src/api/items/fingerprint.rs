@@ -1,7 +1,7 @@
-//! What distinguishes requests that use the same `ClientRequestToken`.
+//! Fingerprints that distinguish requests with the same `ClientRequestToken`.
 //!
-//! SDKs write the members of maps and the elements of sets in any order, some in a random one: a request that is built
-//! anew for a retry has the same content and other bytes. So the content is compared, in one order.
+//! SDKs write the entries of maps and the elements of sets in any order, some in a random one: a request that is built anew for a
+//! retry has the same content and other bytes. So the content is compared, in canonical order.
 
 use bytes::Bytes;
 use sha2::{Digest, Sha256};
@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use crate::api::constraints::Json;
 use crate::ledger::RequestToken;
 
-/// Members that hold a set: a list of texts whose order means nothing.
+/// The fields that hold a set: a list of strings whose order is irrelevant.
 const SETS: [&str; 3] = ["SS", "NS", "BS"];
 
 /// The token of a request with the request's fingerprints. The body was read before.
@@ -17,7 +17,7 @@ pub(crate) fn request_token(token: &str, body: &Bytes) -> RequestToken {
     let mut content = Sha256::new();
     match Json::parse(body) {
         Some(root) => add(&root, &mut content),
-        // Two such requests must not pass for the same.
+        // Hash an unparsable body as it is, so that two different ones get different fingerprints.
         None => content.update(body),
     }
     RequestToken {

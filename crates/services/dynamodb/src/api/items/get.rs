@@ -99,7 +99,7 @@ pub(crate) async fn fetch(
     }
 }
 
-/// What an operation that reads is to return of each item, by an expression or by the older parameter.
+/// The attributes that a read returns, from its projection expression or the legacy parameter.
 pub(crate) fn projection(
     expression: Option<&str>,
     attributes: Option<&[String]>,

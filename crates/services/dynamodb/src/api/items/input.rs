@@ -16,10 +16,10 @@ pub(crate) type Names = Option<BTreeMap<String, String>>;
 /// Reads a body.
 ///
 /// # Errors
-/// `SerializationException` when it has not the operation's shape, `ValidationException` for a value that is none and for
-/// a member that the operation does not know.
+/// `SerializationException` if it does not have the operation's shape; `ValidationException` for an invalid value or an unknown
+/// parameter.
 pub(crate) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
-    // A list would pass for a structure's members in their order.
+    // serde would accept a JSON array as a struct's fields in order.
     if body.iter().find(|b| !b.is_ascii_whitespace()) != Some(&b'{') {
         return Err(ApiError::serialization(""));
     }
@@ -33,14 +33,14 @@ pub(crate) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     })
 }
 
-/// The name of a member that the operation does not know, from what serde says. It may be a part of AWS's API that this
-/// region lacks: what was asked for is never left out silently.
+/// Extracts an unknown parameter's name from serde's error. It may be a part of AWS's API that Quorate lacks, and is never
+/// silently ignored.
 fn unknown_member(text: &str) -> Option<&str> {
     let (name, _) = text.strip_prefix("unknown field `")?.split_once('`')?;
     Some(name)
 }
 
-/// What AWS says of a member with a wrong type, from what serde says; nothing of what is not JSON.
+/// Translates serde's type error into AWS's message. Empty if the body is not JSON.
 fn shape_words(text: &str) -> String {
     let told = text.strip_prefix("invalid type: ");
     let Some((found, expected)) = told.and_then(|told| told.split_once(", expected ")) else {
@@ -216,7 +216,7 @@ pub(crate) struct BatchWriteInput {
     pub(crate) return_item_collection_metrics: Option<String>,
 }
 
-/// One action of `TransactWriteItems`: exactly one member is set.
+/// One action of `TransactWriteItems`: exactly one field is set.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct TransactWriteItemInput {

@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde::de::{Deserializer, Visitor};
 
-/// Reads a number as AWS reads an integer of 32 bits: without its fraction, and what is too large as the largest. Captured
-/// by dynoxide (its changelog of 1.4.0); dynalite, too, rounds down.
+/// Reads a number as AWS reads an integer of 32 bits: drops the fraction, and saturates. Captured by dynoxide (its changelog of
+/// 1.4.0); dynalite, too, rounds down.
 pub(crate) fn integer<'de, D: Deserializer<'de>>(from: D) -> Result<Option<i64>, D::Error> {
     struct Integer;
 

@@ -1,4 +1,4 @@
-//! The parameters from before there were expressions: from the request's shapes to the language's.
+//! Converts the legacy parameters, which predate expressions, into the expression language's types.
 
 use std::collections::BTreeMap;
 
@@ -42,7 +42,7 @@ fn joined(text: Option<&str>) -> Option<ConditionalOperator> {
     text.and_then(|text| text.parse().ok())
 }
 
-/// Refuses a write whose parameters cannot stand together.
+/// Refuses a write whose parameters are mutually exclusive.
 pub(crate) fn check_write(input: &WriteInput, updates: bool) -> Result<(), ApiError> {
     let older = given(&[
         ("AttributeUpdates", input.attribute_updates.is_some()),
@@ -70,7 +70,7 @@ pub(crate) fn check_write(input: &WriteInput, updates: bool) -> Result<(), ApiEr
     Ok(())
 }
 
-/// Refuses a query or scan whose parameters cannot stand together.
+/// Refuses a query or scan whose parameters are mutually exclusive.
 pub(crate) fn check_search(input: &SearchInput, queries: bool) -> Result<(), ApiError> {
     let filter = if queries {
         &input.query_filter
@@ -112,7 +112,7 @@ pub(crate) fn check_search(input: &SearchInput, queries: bool) -> Result<(), Api
     Ok(())
 }
 
-/// `AttributeUpdates`; without any the item comes to be, and nothing else.
+/// Converts `AttributeUpdates`. Without any, the update only creates the item.
 pub(crate) fn update(
     updates: Option<BTreeMap<String, AttributeUpdateInput>>,
 ) -> Result<Update, ApiError> {

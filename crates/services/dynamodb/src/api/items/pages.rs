@@ -17,14 +17,14 @@ use crate::messages::{Answer, Freshness, Op};
 use crate::model::HashRange;
 use crate::routing::{Position, RouteError};
 
-/// What one page reads at most.
+/// The most bytes that one page reads.
 pub(crate) const PAGE_BYTES_MAX: u64 = 1 << 20;
 /// Longest wait for a partition that splits.
 const MOVE_WAIT: Duration = Duration::from_secs(8);
-/// Pause before a partition that has moved is looked for again.
+/// The delay before retrying a partition that has moved.
 const MOVE_PAUSE: Duration = Duration::from_millis(10);
 
-/// What a query or scan reads, whatever its keys.
+/// The parameters of a query or scan, other than its keys.
 pub(crate) struct Pages<'a> {
     pub(crate) context: &'a Context<'a>,
     pub(crate) name: &'a str,
@@ -35,7 +35,7 @@ pub(crate) struct Pages<'a> {
     pub(crate) limit: Option<u32>,
 }
 
-/// What was found.
+/// The result of one page.
 #[derive(Debug, Default)]
 pub(crate) struct Searched {
     pub(crate) items: Vec<Item>,
@@ -49,7 +49,7 @@ pub(crate) struct Searched {
 }
 
 impl Searched {
-    /// What it cost in all, from one limit: only local indexes fetch items from the table.
+    /// The page's total read units. They count against one limit, because only LSIs fetch items from the table.
     pub(crate) fn units(&self, strong: bool) -> Units {
         let fetched = Units::whole(self.fetched_units);
         let fetched = if strong { fetched } else { fetched.halved() };
@@ -125,7 +125,7 @@ impl Pages<'_> {
             };
             match self.ask(from, op).await {
                 Ok(answer) => searched.add(page(answer)?),
-                // It has split: less of the positions is there.
+                // The partition has split, and covers a smaller hash range.
                 Err(RouteError::Moved) if Instant::now() < deadline => {
                     tokio::time::sleep(MOVE_PAUSE).await;
                     continue;

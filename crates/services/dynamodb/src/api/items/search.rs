@@ -33,7 +33,7 @@ struct Output {
     consumed_capacity: Option<Value>,
 }
 
-/// What a query or scan is about, parsed and not yet compared with the table.
+/// A parsed query or scan, not yet validated against the table.
 struct Parsed {
     filter: Option<Condition>,
     projection: Option<Projection>,
@@ -152,7 +152,7 @@ fn answer(
     })
 }
 
-/// What a page cost.
+/// The capacity that a page consumed.
 pub(crate) fn cost(source: &Source<'_>, freshness: Freshness, searched: &Searched) -> Consumed {
     let strong = freshness == Freshness::Strong;
     let mut consumed = Consumed::default();

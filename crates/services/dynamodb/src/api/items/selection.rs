@@ -7,14 +7,14 @@ use crate::api::items::input::SearchInput;
 use crate::api::items::source::{Rows, Source};
 use crate::model::Projection;
 
-/// What is returned.
+/// The attributes that a query or scan returns.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Selection {
     /// Nothing but the count.
     pub(crate) counts_only: bool,
     /// Only these paths; none for the whole row.
     pub(crate) paths: Option<Paths>,
-    /// Whether rows of a local index are completed with what the table has of the item.
+    /// Whether an LSI's rows are completed with attributes fetched from the table.
     pub(crate) fetches: bool,
 }
 
@@ -57,7 +57,7 @@ pub(crate) fn selection(
     select_of(select, source, paths)
 }
 
-/// What `select` makes of rows that need not hold all of `paths`.
+/// Resolves `select` for rows that may lack some of `paths`.
 pub(crate) fn select_of(
     select: Option<&str>,
     source: &Source<'_>,

@@ -1,4 +1,4 @@
-//! What a query or scan reads: the table, a local index or a global index.
+//! The source of a query or scan: the table, an LSI or a GSI.
 
 use quorate_dynamo_lang::{
     AttributeValue, Condition, KeyCondition, KeySchema, Path, Projection as Paths, SortCondition,
@@ -11,7 +11,7 @@ use crate::api::items::get;
 use crate::messages::Freshness;
 use crate::model::{IndexNumber, IndexStatus, Projection, TableRecord};
 
-/// Which rows.
+/// Whether the rows come from the table, an LSI or a GSI.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Rows<'a> {
     Table,
@@ -102,7 +102,7 @@ impl<'a> Source<'a> {
         self.rows == Rows::Table && self.keys.range.is_empty()
     }
 
-    /// How fresh the read is to be.
+    /// The read's consistency level.
     pub(crate) fn freshness(&self, consistent: Option<bool>) -> Result<Freshness, ApiError> {
         let freshness = get::freshness(consistent);
         if freshness == Freshness::Strong && matches!(self.rows, Rows::Global { .. }) {
@@ -123,8 +123,8 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// Refuses what looks at keys and must not: a query's filter at those of the rows, and whatever leads into any key as if
-    /// it held a document. `filters_by` is the parameter that a query's filter came with.
+    /// Refuses a query filter on the rows' key attributes, and any nested path into a key attribute. `filters_by` is the
+    /// parameter that a query's filter came with.
     pub(crate) fn check_paths(
         &self,
         filter: Option<&Condition>,

@@ -1,4 +1,4 @@
-//! `ExclusiveStartKey`: whether it can be where the page before ended.
+//! Validation of `ExclusiveStartKey`.
 
 use quorate_dynamo_lang::key_codec::hash_position;
 use quorate_dynamo_lang::{AttributeValue, Item, KeyCondition, SortCondition};
@@ -11,7 +11,7 @@ fn invalid() -> ApiError {
     ApiError::validation("The provided starting key is invalid")
 }
 
-/// Whether it has the attributes of the rows' keys and of the table's, each of its type, and no other.
+/// Checks that the start key has the attributes of the rows' keys and of the table's, each of its type, and no other.
 pub(crate) fn check(source: &Source<'_>, start: Option<&Item>) -> Result<(), ApiError> {
     let Some(start) = start else {
         return Ok(());
@@ -40,7 +40,7 @@ pub(crate) fn check(source: &Source<'_>, start: Option<&Item>) -> Result<(), Api
     Ok(())
 }
 
-/// Whether it lies in what a query asks for.
+/// Checks that the start key satisfies the query's key condition.
 pub(crate) fn check_within(
     source: &Source<'_>,
     condition: &KeyCondition,
@@ -70,7 +70,7 @@ pub(crate) fn check_within(
     Ok(())
 }
 
-/// Whether it lies in a scan's segment.
+/// Checks that the start key lies in the scan's segment.
 pub(crate) fn check_segment(
     source: &Source<'_>,
     segment: HashRange,

@@ -1,7 +1,7 @@
-//! `TransactGetItems`: several items of one moment.
+//! `TransactGetItems`: a consistent snapshot of several items.
 //!
-//! All are read, then all are read again. A version that is the same both times was there at every moment between the
-//! first reads and the second ones; strong reads wait for transactions that hold an item, so none is seen in part.
+//! All items are read twice. A version that is the same both times was current throughout the interval between the two rounds.
+//! Strong reads wait for transactions that lock an item, so no transaction is seen in part.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,7 +27,7 @@ use crate::messages::{Answer, Freshness, Op};
 use crate::model::IndexNumber;
 use crate::routing::{Position, RouteError};
 
-/// Rounds of reads: each one after the second was made because an item changed meanwhile.
+/// The most rounds of reads. Each round after the second is a retry because an item changed.
 const ROUNDS_MAX: usize = 8;
 /// Pause before another round.
 const PAUSE: Duration = Duration::from_millis(5);
@@ -114,8 +114,8 @@ pub(crate) fn check_distinct(wanted: &[Wanted]) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// What is to be read. AWS's order: expressions, then tables, then key attributes that are empty; a key that does not fit
-/// its table cancels the transaction.
+/// Plans the reads. Validates in AWS's order: expressions, then tables, then key attributes that are empty; a key that does not
+/// fit its table cancels the transaction.
 fn plan(context: &Context<'_>, items: Vec<TransactGetItemInput>) -> Result<Vec<Wanted>, ApiError> {
     let gets: Vec<GetInput> = items.into_iter().flat_map(|item| item.get).collect();
     let mut asked = Vec::with_capacity(gets.len());
@@ -158,7 +158,7 @@ fn plan(context: &Context<'_>, items: Vec<TransactGetItemInput>) -> Result<Vec<W
     Ok(wanted)
 }
 
-/// The items as they all were at one moment.
+/// Reads a consistent snapshot of the items.
 ///
 /// # Errors
 /// `TransactionCanceledException` when they keep changing.

@@ -37,7 +37,7 @@ pub(crate) const ACTIONS_MAX: usize = 100;
 pub(crate) const REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Longest wait for the ledger to be made.
 const LEDGER_WAIT: Duration = Duration::from_secs(5);
-/// Pause between two looks at it.
+/// The polling interval while the ledger table is being created.
 const LEDGER_POLL: Duration = Duration::from_millis(10);
 
 #[derive(Serialize)]
@@ -77,7 +77,7 @@ pub(crate) async fn transact_write_items(
     Ok(answer(&planned, &executed, report, sized))
 }
 
-/// What became of a transaction.
+/// The result of an executed transaction.
 pub(crate) struct Executed {
     pub(crate) answers: Vec<WriteAnswer>,
     /// Whether its token had been used: then nothing was written, and the sizes are those of the items as they are.
@@ -85,8 +85,8 @@ pub(crate) struct Executed {
 }
 
 impl Executed {
-    /// What an action cost. One that is repeated has cost its item's reading. Source: `ClientRequestToken` in the reference
-    /// of TransactWriteItems.
+    /// The capacity that an action consumed. An idempotent replay costs a read of its item. Source: `ClientRequestToken` in the
+    /// reference of TransactWriteItems.
     pub(crate) fn cost(&self, record: &TableRecord, answer: &WriteAnswer) -> Consumed {
         if self.repeated {
             Consumed::of_table(Units::read(answer.new_bytes as u64, true)).doubled()
@@ -95,7 +95,7 @@ impl Executed {
         }
     }
 
-    /// Whether it read or wrote.
+    /// Whether the transaction consumed read or write capacity.
     pub(crate) fn side(&self) -> Side {
         if self.repeated {
             Side::Read
@@ -114,7 +114,7 @@ impl From<Vec<WriteAnswer>> for Executed {
     }
 }
 
-/// Lets the actions in, all or none.
+/// Admits the actions under the throughput limits, all or none.
 pub(crate) async fn admit(
     context: &Context<'_>,
     planned: &[Planned],
@@ -124,7 +124,7 @@ pub(crate) async fn admit(
     admission::all(context, asked).await
 }
 
-/// Carries out what is planned, once for each token.
+/// Executes the planned transaction, at most once per idempotency token.
 ///
 /// # Errors
 /// Also `IdempotentParameterMismatchException` and `TransactionInProgressException`.
@@ -160,7 +160,7 @@ pub(crate) async fn execute(
     }
 }
 
-/// The transaction was cancelled: perhaps by a twin with the same token, which holds it or has used it.
+/// Handles a cancellation, whose cause may be a duplicate request that holds or has used the same token.
 async fn settle_cancelled(
     context: &Context<'_>,
     planned: &[Planned],
@@ -266,8 +266,8 @@ fn parse<'t>(
     })
 }
 
-/// What is to be done where. AWS's order: expressions, then tables, then values that no table takes; a key that does not
-/// fit its table cancels the transaction.
+/// Plans each action and its partition. Validates in AWS's order: expressions, then tables, then values that no table takes; a
+/// key that does not fit its table cancels the transaction.
 fn plan(
     context: &Context<'_>,
     items: Vec<TransactWriteItemInput>,
@@ -336,7 +336,7 @@ fn place(one: ParsedAction<'_>, table: Arc<TableRoute>) -> Result<Planned, ApiEr
     })
 }
 
-/// What is refused of the actions together.
+/// Checks the constraints on the transaction as a whole.
 pub(crate) fn check_together(planned: &[Planned]) -> Result<(), ApiError> {
     let mut bytes = 0;
     for (at, one) in planned.iter().enumerate() {
@@ -423,7 +423,7 @@ async fn make_ledger(context: &Context<'_>) -> Result<(), ApiError> {
         None => txn.insert(IdCounter::ID, &numbers),
     };
     match catalog.commit(txn).await {
-        // Another gateway, or another table, came first: look again.
+        // Another gateway or table may have won the race: poll again.
         Ok(_) | Err(CatalogError::Conflict { .. }) => Ok(()),
         Err(e) => Err(e.into()),
     }

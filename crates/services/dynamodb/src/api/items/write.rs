@@ -141,7 +141,7 @@ fn attributes(returned: Returned, answer: WriteAnswer) -> Option<Item> {
     .filter(|item| !item.is_empty())
 }
 
-/// What the request asks to be done, with its expressions parsed.
+/// The request's write operation, with its expressions parsed.
 pub(crate) fn write_op(verb: Verb, mut input: WriteInput) -> Result<WriteOp, ApiError> {
     legacy::check_write(&input, verb == Verb::Update)?;
     let names = input.expression_attribute_names.take();
@@ -177,8 +177,8 @@ pub(crate) fn write_op(verb: Verb, mut input: WriteInput) -> Result<WriteOp, Api
     })
 }
 
-/// What a transaction is refused for as a whole, before any of its actions is looked at: key attributes that are empty
-/// and items that are too large. AWS tells of them so, and of all else that keys refuse as the action's reason.
+/// Rejects the whole transaction for empty key attributes or oversized items, before any action is evaluated. AWS does the same,
+/// and reports other key errors as an action's cancellation reason.
 pub(crate) fn check_values(
     record: &TableRecord,
     schema: &KeySchema,
@@ -203,7 +203,7 @@ fn check_item_size(item: &Item) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// What the table's keys refuse.
+/// Validates a write against the table's key schemas.
 pub(crate) fn check_against(
     record: &TableRecord,
     schema: &KeySchema,
@@ -231,7 +231,7 @@ pub(crate) fn check_against(
     Ok(())
 }
 
-/// UpdateItem alone is held to the limit by what it writes, too, before its condition is looked at.
+/// Only UpdateItem also checks the size of the values that it writes, before its condition is evaluated.
 fn check_request_size(op: &WriteOp) -> Result<(), ApiError> {
     match op {
         WriteOp::Update { update, .. } if update.request_bytes() > ITEM_BYTES_MAX => Err(
@@ -241,7 +241,7 @@ fn check_request_size(op: &WriteOp) -> Result<(), ApiError> {
     }
 }
 
-/// What a write cost.
+/// The capacity that a write consumed.
 pub(crate) fn consumed(record: &TableRecord, answer: &WriteAnswer) -> Consumed {
     let bytes = answer.old_bytes.max(answer.new_bytes);
     let mut consumed = Consumed::of_table(Units::write(bytes as u64));

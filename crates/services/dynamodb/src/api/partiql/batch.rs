@@ -1,4 +1,4 @@
-//! `BatchExecuteStatement`: statements about one item each, none of which minds the others.
+//! `BatchExecuteStatement`: independent statements, each on one item.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ use crate::messages::{Answer, Freshness, NotWritten, Op};
 use crate::model::IndexNumber;
 use crate::routing::{RouteError, TableRoute};
 
-/// What is said of a SELECT that asks for anything but one key.
+/// The error message for a SELECT that does not specify exactly one key.
 const NOT_BY_KEY: &str = "Select statements within BatchExecuteStatement must specify the primary key in the where clause.";
 
 /// A statement that can be carried out.
@@ -114,7 +114,7 @@ fn check_distinct(ready: &[Result<Ready, ApiError>]) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// What the statements cost, by table.
+/// The statements' consumed capacity, by table.
 ///
 /// A statement whose condition fails has cost the write that it was, if another one of its table succeeds: it is in the
 /// table's total and in no part of it. A table where nothing succeeds is not listed, nor is an empty list. AWS does not
@@ -151,7 +151,7 @@ impl Bill {
     }
 }
 
-/// The statement of a member. What is wrong with the statement or its values is the member's own error.
+/// Parses one entry of the batch. An invalid statement or value fails only that entry.
 ///
 /// # Errors
 /// `SerializationException` for a parameter that is no value at all.
@@ -232,7 +232,7 @@ async fn prepare_read(
     })
 }
 
-/// Makes all calls at the same time; the answers in the order of the statements, those that cannot be made without any.
+/// Makes all partition calls concurrently. Returns the replies in statement order, with none for invalid statements.
 async fn make_all(
     context: &Context<'_>,
     ready: &[Result<Ready, ApiError>],
@@ -259,7 +259,7 @@ async fn make_all(
     answers
 }
 
-/// A member's response; what it cost is put on the bill.
+/// Builds one statement's response, and adds its cost to the bill.
 fn respond(
     context: &Context<'_>,
     ready: Result<Ready, ApiError>,
@@ -296,7 +296,7 @@ fn respond(
     }
 }
 
-/// What a write cost whose condition does not hold: by the larger of the item that is there and the one that it carries.
+/// The cost of a write whose condition failed, based on the larger of the stored item and the request's item.
 fn refused_units(ready: &Ready, answer: &Option<Result<Answer, RouteError>>) -> Option<Units> {
     let (
         Ready::Write { write, .. },
@@ -353,7 +353,7 @@ fn finish(
     }
 }
 
-/// `Error` of a member.
+/// The `Error` field of one statement's response.
 fn error(e: &ApiError) -> Value {
     let mut error = json!({"Code": code(e.code), "Message": e.message});
     if let Some(item) = e.members.get("Item") {

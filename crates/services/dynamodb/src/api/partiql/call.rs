@@ -10,12 +10,12 @@ use crate::routing::{PartitionCalls, Position, RouteError};
 pub(super) struct Call {
     pub(super) to: Position,
     pub(super) op: Op,
-    /// Of a read; a write has none.
+    /// A read's consistency level; none for a write.
     pub(super) freshness: Option<Freshness>,
 }
 
 impl Call {
-    /// Makes it.
+    /// Sends the call to its partition.
     pub(super) async fn make(self, calls: Arc<PartitionCalls>) -> Result<Answer, RouteError> {
         let to = self.to.into();
         match self.freshness {

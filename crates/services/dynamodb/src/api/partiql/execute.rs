@@ -19,7 +19,7 @@ use crate::api::partiql::select::{Options, run};
 use crate::api::partiql::token::{Place, Tokens};
 use crate::api::partiql::write::{Within, Write, check_returning, table};
 
-/// What is said of EXISTS anywhere but in a transaction.
+/// The error message for EXISTS outside a transaction.
 pub(super) const EXISTS_OUTSIDE: &str =
     "EXISTS can only be used in ExecuteTransaction write requests.";
 

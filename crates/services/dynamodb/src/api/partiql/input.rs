@@ -36,7 +36,7 @@ pub(super) struct ExecuteInput {
     pub(super) return_values_on_condition_check_failure: Option<String>,
 }
 
-/// One statement of a batch. Its parameters are read with the statement: what is wrong with them is wrong with it alone.
+/// One statement of a batch. Its parameters are read with the statement: an invalid one fails only this statement.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(super) struct BatchStatementInput {

@@ -39,7 +39,7 @@ pub(super) fn arrange(
         found.map(|(_, descends)| *descends)
     };
     let order = Order {
-        // A range key that the clause does not name falls: observed, AWS's documentation does not say it.
+        // A range key that the clause does not name sorts descending: observed, AWS's documentation does not say it.
         forward: descends(&keys.range) == Some(false),
         hash_forward: descends(&keys.hash).map(|descends| !descends),
     };

@@ -1,4 +1,4 @@
-//! The needs of statements. Source: "IAM security policies with PartiQL" in the DynamoDB developer guide.
+//! The permissions that PartiQL statements need. Source: "IAM security policies with PartiQL" in the DynamoDB developer guide.
 
 use quorate_dynamo_lang::partiql::{KeyPlan, Naming, Returning, Select, Statement, named_item};
 use quorate_dynamo_lang::{Item, KeySchema};

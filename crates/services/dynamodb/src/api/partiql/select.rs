@@ -20,7 +20,7 @@ use crate::api::partiql::write::key_type_mismatch;
 use crate::messages::Freshness;
 use crate::model::{HashRange, TableRecord};
 
-/// What a request says beside the statement.
+/// A request's options other than the statement.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Options {
     pub(super) consistent: Option<bool>,
@@ -120,7 +120,7 @@ pub(super) fn plan(condition: &Condition, keys: &KeySchema) -> Result<KeyPlan, A
     )?)
 }
 
-/// The words differ from those of a query.
+/// The table or index that a SELECT reads. Its error messages differ from Query's.
 fn source<'a>(record: &'a TableRecord, index: Option<&str>) -> Result<Source<'a>, ApiError> {
     let known = |name: &str| {
         record.local_indexes.iter().any(|i| i.name == name)
@@ -292,7 +292,7 @@ impl Reading<'_> {
         Ok(found)
     }
 
-    /// What these queries find, one after the other.
+    /// Runs these queries in order, and returns a page of results.
     async fn queries(
         &self,
         queries: Vec<KeyCondition>,
@@ -329,7 +329,7 @@ impl Reading<'_> {
         Ok(found)
     }
 
-    /// What a scan finds.
+    /// Runs a scan, and returns a page of results.
     async fn scan(&self, from: Place) -> Result<Found, ApiError> {
         start_key::check(self.source, from.last.as_ref())?;
         let pages = self.pages(self.select.condition.clone(), self.limit);

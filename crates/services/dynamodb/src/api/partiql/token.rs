@@ -32,7 +32,7 @@ struct Written {
     last: Option<WireItem>,
 }
 
-/// What tokens of a statement have in common.
+/// Encodes and verifies one statement's pagination tokens.
 #[derive(Debug, Clone)]
 pub(super) struct Tokens {
     digest: Sha256,

@@ -1,4 +1,4 @@
-//! `ExecuteTransaction`: statements that all happen at one moment, or none.
+//! `ExecuteTransaction`: executes statements atomically.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -70,7 +70,7 @@ pub(super) async fn execute_transaction(
     write_all(context, members, token.as_ref(), report).await
 }
 
-/// What is wrong with one statement, as it is told of all.
+/// Turns one statement's error into the error of the whole transaction.
 fn failed(number: usize, mut e: ApiError) -> ApiError {
     e.message = format!(
         "Validation failed in TransactStatements[{number}]: {}",
@@ -79,7 +79,7 @@ fn failed(number: usize, mut e: ApiError) -> ApiError {
     e
 }
 
-/// What no transaction may ask, if its table is there.
+/// Rejects a statement that transactions do not allow, if its table exists.
 fn check(member: &Member) -> Result<(), ApiError> {
     let Ok(table) = &member.table else {
         return Ok(());
@@ -204,7 +204,7 @@ async fn write_all(
     Ok(answer(Vec::new(), &by_table, report, executed.side()))
 }
 
-/// The cancellation with the reason of an INSERT whose item is there in its own words.
+/// Rewrites the cancellation reason of each INSERT whose item exists as a duplicate key error.
 fn told_of_duplicates(mut e: ApiError, inserts: &[bool]) -> ApiError {
     let Some(Value::Array(reasons)) = e.members.get_mut("CancellationReasons") else {
         return e;

@@ -31,7 +31,7 @@ impl Write {
     /// The write of a statement that is not SELECT.
     ///
     /// # Errors
-    /// In AWS's words.
+    /// Validation errors, with AWS's messages.
     pub(super) fn plan(
         table: Arc<TableRoute>,
         statement: Statement,
@@ -77,7 +77,7 @@ impl Write {
         }
     }
 
-    /// What the partition's answer to the call means.
+    /// Interprets the partition's reply to the write.
     ///
     /// # Errors
     /// When the write was refused.
@@ -104,9 +104,9 @@ impl Write {
     }
 }
 
-/// What is said of an INSERT of an item that is there.
+/// The error message for an INSERT of an existing item.
 pub(super) const DUPLICATE: &str = "Duplicate primary key exists in table";
-/// What a write is part of: AWS words what is wrong with its key otherwise in a transaction.
+/// The kind of request that contains a write. AWS words key errors differently in a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Within {
     /// `ExecuteStatement`, or a statement of a batch.
@@ -116,7 +116,7 @@ pub(super) enum Within {
 }
 
 impl Within {
-    /// What is said of a write that does not give the whole key.
+    /// The error message for a write that does not specify the full key.
     fn unnamed(self) -> &'static str {
         match self {
             Within::Statement => {
@@ -138,7 +138,7 @@ pub(super) fn check_key_types(schema: &KeySchema, given: &Item) -> Result<(), Ap
     }
 }
 
-/// What PartiQL says of a value that is not of its key attribute's type.
+/// PartiQL's error for a value that does not match its key attribute's type.
 pub(super) fn key_type_mismatch(name: &str) -> ApiError {
     ApiError::validation(format!(
         "Key attribute's data type should match its data type in table's schema: Key {name}"
@@ -154,7 +154,7 @@ pub(super) fn returning(statement: &Statement) -> Option<Returning> {
     }
 }
 
-/// Refuses what a removed item has not.
+/// Rejects any RETURNING clause of a DELETE other than ALL OLD.
 pub(super) fn check_returning(statement: &Statement) -> Result<(), ApiError> {
     let deletes = matches!(statement, Statement::Delete(_));
     match returning(statement) {
@@ -194,7 +194,7 @@ fn write_op(statement: Statement, names: &[&str], unnamed: &str) -> Result<Write
         }
         Statement::Delete(delete) => {
             let named = one_item(&delete.condition, names, unnamed)?;
-            // Nothing is asked of an item that is not there: removing it does nothing.
+            // The condition does not apply to a missing item: deleting it is a no-op.
             let rest = named.rest.or_missing(hash);
             Ok(WriteOp::Delete {
                 key: named.key,

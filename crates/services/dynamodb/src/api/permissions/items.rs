@@ -1,4 +1,5 @@
-//! The needs of operations on items. A batch has an action of its own, and each part of a transaction has that of its kind.
+//! The permissions that operations on items need. A batch has an action of its own, and each part of a transaction has that of
+//! its kind.
 
 use quorate_wire::access::keys;
 use quorate_wire::model::Operations;
@@ -23,7 +24,7 @@ use crate::api::permissions::{Subject, Touched, tables};
 /// Tables of a batch, or parts of a transaction.
 const PARTS_MAX: usize = 100;
 
-/// The members that most policies are decided by. Reading only these skips the item.
+/// The request parameters that most policies are decided by. Reading only these skips the item.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Head {
@@ -91,7 +92,7 @@ pub(crate) fn needs(
     super::kms::with_item_needs(context, needs)
 }
 
-/// The cheapest operation feels a policy most, so it is parsed only once.
+/// Authorization overhead matters most for the cheapest operation, so its body is parsed only once.
 fn get_item(context: &Context<'_>, body: &[u8], depth: Depth) -> Result<Option<Need>, ApiError> {
     let input: Box<GetInput> = Box::new(read(body)?);
     let Some(key) = &input.key else {

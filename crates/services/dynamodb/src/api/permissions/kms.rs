@@ -1,4 +1,4 @@
-//! The caller's needs on the KMS keys of tables.
+//! The permissions that a caller needs on tables' KMS keys.
 
 use quorate_base::Arn;
 use quorate_control::{CatalogError, View};

@@ -1,4 +1,5 @@
-//! The rights that each operation needs. Requests are read with the handlers' own types, so both see the same tables and keys.
+//! The permissions that each operation needs. Requests are read with the handlers' own types, so both see the same tables and
+//! keys.
 //!
 //! Source: "Using IAM policy conditions for fine-grained access control" in the DynamoDB developer guide.
 

@@ -41,7 +41,7 @@ pub(crate) struct Touched {
     pub(crate) attributes: BTreeSet<String>,
     /// Further condition keys.
     pub(crate) keys: Vec<(ConditionKey, String)>,
-    /// Set if the request does not fit the schema. The reason would tell the schema to a caller without rights.
+    /// Set if the request does not fit the schema. The reason would reveal the schema to an unauthorized caller.
     pub(crate) is_unknown: bool,
 }
 

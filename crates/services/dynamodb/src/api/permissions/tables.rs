@@ -1,4 +1,4 @@
-//! The needs of operations on tables, backups and streams.
+//! The permissions that operations on tables, backups and streams need.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -141,7 +141,7 @@ pub(super) fn needs(
     })
 }
 
-/// A need on a table, or on something below it.
+/// The permission needed on a table, or on one of its subresources.
 fn on(context: &Context<'_>, operation: Op, named: &str) -> Need {
     let action = format!("dynamodb:{}", operation.name());
     let need = match named.parse::<Arn>() {
@@ -178,7 +178,7 @@ fn list(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
-/// Tags and a policy need their own rights also when a table is created with them.
+/// Tags and a policy need their own permissions also when a table is created with them.
 fn settings(own: Need, body: &Value) -> Vec<Need> {
     let text = |value: &Value| text(value).to_owned();
     let added = BTreeMap::from_iter(

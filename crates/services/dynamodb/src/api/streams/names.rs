@@ -1,4 +1,4 @@
-//! How streams, shards and places in them are written for clients, and read again.
+//! Formats and parses the identifiers of streams, shards and positions in them.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -20,7 +20,7 @@ pub(crate) fn view_name(view: StreamView) -> &'static str {
     VIEW_TYPES[usize::from(view.old) * 2 + usize::from(view.new)]
 }
 
-/// Of one of `VIEW_TYPES`.
+/// Parses one of `VIEW_TYPES`.
 pub(crate) fn view_of(name: &str) -> StreamView {
     StreamView {
         old: name.contains("OLD"),
@@ -79,7 +79,7 @@ pub(super) fn sequence_of(shard: ShardId, name: &str) -> Option<Sequence> {
     (sequence_name(shard, at) == name).then_some(at)
 }
 
-/// A place in a shard. Gateways keep nothing, so any of them takes it.
+/// A position in a shard. Gateways are stateless, so any of them accepts it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ShardIterator {
     pub(super) table: String,

@@ -28,7 +28,7 @@ const KEYS_MAX: usize = 2;
 /// Elements of a global index's key: four on each side, and enough more to tell which side has too many.
 pub(super) const GLOBAL_KEYS_MAX: usize = 16;
 
-/// What the request says.
+/// A parsed `CreateTable` request.
 struct Request<'j> {
     table_name: Option<&'j str>,
     attributes: Option<Vec<AttributeRequest<'j>>>,
@@ -45,7 +45,7 @@ struct Request<'j> {
     class: Option<&'j str>,
     deletion_protection: Option<bool>,
     policy: Option<&'j str>,
-    /// A member that makes the table one of a global table.
+    /// The name of a parameter that makes the table part of a global table.
     of_global_table: Option<&'static str>,
 }
 
@@ -77,7 +77,7 @@ impl<'j> Request<'j> {
         })
     }
 
-    /// Holds the request against AWS's model.
+    /// Validates the request against AWS's model.
     fn check(&self) -> Result<(), ApiError> {
         required_table_name(self.table_name)?;
         let mut violations = Violations::new();
@@ -144,7 +144,7 @@ impl<'j> Request<'j> {
             taps.begin_stream(view, now);
         }
         self.refuse_global()?;
-        // AWS tells the definitions in the order of their names.
+        // AWS returns the definitions in the order of their names.
         attributes.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(TableRecord {
             number: TableNumber::default(),
@@ -207,7 +207,7 @@ pub(super) async fn create(context: &Context<'_>, body: &Body<'_>) -> Result<Val
     Ok(json!({ "TableDescription": table }))
 }
 
-/// The name and the record of the table that these members ask for.
+/// The name and the record of the table that these request parameters ask for.
 pub(super) fn asked_table<'j>(
     context: &Context<'_>,
     fields: &Fields<'j>,

@@ -34,7 +34,7 @@ pub(super) async fn delete(context: &Context<'_>, body: &Body<'_>) -> Result<Val
     Ok(json!({ "TableDescription": table }))
 }
 
-/// Whether the table can go.
+/// Checks that the table may be deleted.
 fn check(name: &str, table: &TableRecord) -> Result<(), ApiError> {
     // A restore that fails may be given up before its last attempt.
     if let Some(Filling::Restore {

@@ -33,7 +33,7 @@ pub(super) fn table_description(context: &Context<'_>, name: &str, table: &Table
         json!(table.deletion_protection),
     );
     put("ProvisionedThroughput", provisioned(&table.throughput));
-    // A table that is going away is told of without what it was made of, as AWS does.
+    // As at AWS, a table that is being deleted is described without its schema.
     if table.status != TableStatus::Deleting {
         put("CreationDateTime", seconds(table.created_at));
         put("AttributeDefinitions", attributes(table));
@@ -123,7 +123,7 @@ pub(super) fn decreases_today(throughput: &Throughput, now: UnixMillis) -> u32 {
     }
 }
 
-/// Members that are only there when there is something to say.
+/// Adds the optional fields that have a value.
 fn optional(table: &TableRecord, shown: &mut Map<String, Value>) {
     let mut put = |member: &str, value: Value| {
         shown.insert(member.to_owned(), value);
@@ -197,7 +197,7 @@ fn global(context: &Context<'_>, arn: &str, table: &TableRecord, index: &GlobalI
         "IndexSizeBytes": bytes,
         "ItemCount": items,
     });
-    // Only an index that was added to a table tells whether it is being filled.
+    // Only an index that was added to a table reports whether it is backfilling.
     if index.status == IndexStatus::Creating && table.status != TableStatus::Creating {
         shown["Backfilling"] = json!(index.backfilling);
     }

@@ -21,11 +21,12 @@ pub(crate) async fn dispatch(
     if !OPERATIONS.contains(&operation) {
         return None;
     }
-    // Boxed, so that requests for items do not carry room for these.
+    // Boxed, so that these large futures do not inflate those of item requests.
     Some(Box::pin(run(operation, context, body)).await)
 }
 
-/// The operations that `run` knows. The name is looked at before the body, which may be somebody else's and large.
+/// The operations that `run` handles. The name is checked before parsing the body, which may be large and belong to another
+/// handler.
 const OPERATIONS: &[&str] = &[
     "CreateTable",
     "DescribeTable",

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::api::context::Context;
 use crate::api::tables::rules::TABLE_UNITS_MAX;
 
-/// It is reported, and not enforced.
+/// The account's capacity quota. It is reported, and not enforced.
 pub(crate) const ACCOUNT_UNITS_MAX: i64 = 2 * TABLE_UNITS_MAX;
 /// How long a client may keep an endpoint.
 const ENDPOINT_MINUTES: u32 = 1440;

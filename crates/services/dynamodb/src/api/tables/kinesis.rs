@@ -138,7 +138,7 @@ async fn change(
         Ok::<_, Attempt>((record, status))
     })
     .await?;
-    // The caller's next write must find the tap.
+    // Enable change capture on all partitions before the caller's next write.
     context.region.calls.extents(name, &record, None).await?;
     let settings: Value = precision
         .map(|precision| (PRECISION, precision))

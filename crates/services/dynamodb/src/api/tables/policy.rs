@@ -9,7 +9,7 @@ use crate::api::tables::resource::{Resource, change_resource, named_resource, re
 use crate::api::tables::rules;
 use crate::model::TableRecord;
 
-/// What a caller expects who wants to set the first policy.
+/// The expected revision with which a caller requires that no policy exists yet.
 const NO_POLICY: &str = "NO_POLICY";
 
 /// `PutResourcePolicy`.
@@ -65,7 +65,7 @@ pub(super) async fn delete(context: &Context<'_>, body: &Body<'_>) -> Result<Val
     Ok(json!({ "RevisionId": record.resource_policy_revision.to_string() }))
 }
 
-/// The policy is the one that the caller has seen.
+/// Checks that the policy is at the revision that the caller expects.
 fn check_revision(record: &TableRecord, expected: Option<&str>) -> Result<(), ApiError> {
     let current = match &record.resource_policy {
         Some(_) => record.resource_policy_revision.to_string(),

@@ -85,7 +85,7 @@ pub(super) async fn read_resource(
     read.ok_or_else(|| resource.not_found())
 }
 
-/// Changes the table's record; again when another writer came first.
+/// Changes the table's record; retries on a write conflict.
 pub(super) async fn change_resource(
     context: &Context<'_>,
     resource: &Resource<'_>,

@@ -1,4 +1,4 @@
-//! In the mode for tests, a change of a table is answered when it is done. Suites for DynamoDB Local use no waiters.
+//! In test mode, table changes complete before the response. Test suites for DynamoDB Local use no waiters.
 
 use std::time::Duration;
 

@@ -63,7 +63,7 @@ pub(super) async fn untag(context: &Context<'_>, body: &Body<'_>) -> Result<Valu
     Ok(json!({}))
 }
 
-/// `ListTagsOfResource`: all tags, in the order of their keys. AWS's model knows pages, AWS makes none.
+/// `ListTagsOfResource`: all tags, in the order of their keys. AWS's model has pagination, but AWS never paginates.
 pub(super) async fn list(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
     let fields = body.fields();
     fields.string("NextToken")?;
@@ -76,7 +76,7 @@ pub(super) async fn list(context: &Context<'_>, body: &Body<'_>) -> Result<Value
     Ok(json!({ "Tags": tags }))
 }
 
-/// Tags of a table that comes or goes are not changed.
+/// Refuses tag changes on a table that is being created or deleted.
 fn settled(name: &str, record: &TableRecord) -> Result<(), ApiError> {
     match record.status {
         TableStatus::Creating => Err(ApiError::in_use(format_args!(

@@ -75,7 +75,7 @@ async fn switch(
     Ok(())
 }
 
-/// Expiry as it is to be. Unlike AWS's, it can be switched again as soon as the switch before it is done.
+/// The TTL setting after the change. Unlike at AWS, it can be switched again as soon as the previous switch is done.
 fn switched(
     name: &str,
     table: &TableRecord,

@@ -67,8 +67,8 @@ impl AgentHost {
         offsets
     }
 
-    /// Waits until the Sentinels outside the primary's zone know the offsets of fenced replicas. Over a flapping link, one may have
-    /// confirmed a write a moment ago, which a replica that was fenced earlier lacks.
+    /// Waits until the Sentinels outside the primary's zone know the offsets of fenced replicas. Over a flapping link, one may
+    /// just have confirmed a write that a replica that was fenced earlier lacks.
     pub(super) async fn await_ranking(
         &self,
         cache: &Stored<Cache>,

@@ -1,7 +1,7 @@
 //! The Sentinels of this node's zone: started, told what to watch, and followed. One watches the caches without transit
 //! encryption, another one those with it: Sentinel's TLS is a setting of its whole process.
 //!
-//! Invariant: a Sentinel's word is taken over only when its configuration epoch is above the record's `elected`.
+//! Invariant: a Sentinel's choice of primary is recorded only when its configuration epoch is above the record's `elected`.
 
 mod fence;
 mod others;

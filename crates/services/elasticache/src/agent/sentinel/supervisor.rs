@@ -1,4 +1,4 @@
-//! What one Sentinel watches, brought to what the catalog says, and what it says back.
+//! Reconciles the caches that one Sentinel monitors with the catalog, and records its elections.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -20,7 +20,7 @@ use crate::agent::sentinel::others::introduce;
 use crate::decide::successor::{is_blind, primary_to_watch, quorum};
 use crate::model::{Cache, Desired, Shard, ShardNumber, Watched};
 
-/// Longest time between two looks at the Sentinel; it tells of elections by itself.
+/// The longest interval between polls of the Sentinel. It pushes election events itself.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 /// After this long without news, the Sentinel is polled like an idle member.
 const IDLE_AFTER: Duration = Duration::from_secs(15);
@@ -77,7 +77,7 @@ async fn run_sentinel(host: Arc<AgentHost>, tls: RedisTls, stop: CancellationTok
     }
 }
 
-/// What is to be watched, under the name of a cache.
+/// A primary that the Sentinel should monitor, under its cache's name.
 struct Wanted {
     cache: Stored<Cache>,
     shard: ShardNumber,
@@ -129,7 +129,8 @@ impl SentinelSupervisor {
             if wanted.is_empty() {
                 return self.release().await;
             }
-            // No further than the others: one that is ahead ignores their election, and wins a second one beside it.
+            // Start at no higher epoch than the other Sentinels: one that is ahead ignores their election, and wins a second one
+            // beside it.
             let epoch = wanted.values().map(|wanted| wanted.elected).max();
             self.running = Some(self.start(epoch.unwrap_or(0)).await?);
         }
@@ -152,7 +153,7 @@ impl SentinelSupervisor {
         }
     }
 
-    /// Brings what the Sentinel watches to what it is to watch, and takes its elections over.
+    /// Reconciles the Sentinel's monitored primaries with `wanted`, and records its elections.
     async fn watch(&mut self, wanted: &BTreeMap<String, Wanted>) -> Result<(), StepError> {
         let Some(sentinel) = &self.running else {
             return Ok(());
@@ -235,8 +236,8 @@ impl SentinelSupervisor {
             if self.watching.contains_key(name) {
                 continue;
             }
-            // What a node that has just started sees may be of the past. Told of a primary that was replaced, the Sentinel would
-            // know that one alone as a replica, and could promote it.
+            // A node that has just started may have a stale view. Given a replaced primary, the Sentinel would know only that one
+            // as a replica, and could promote it.
             let newest = self.host.catalog.read::<Cache>(name).await?;
             let newest = newest.and_then(|cache| {
                 let shard = cache.record.topology.shards.get(&wanted.shard)?;
@@ -269,7 +270,7 @@ impl SentinelSupervisor {
         Ok(())
     }
 
-    /// Says of the shards whose primary is about to change without loss that this Sentinel has let go of them.
+    /// Records that this Sentinel has stopped monitoring the shards that are about to switch over.
     async fn release(&self) -> Result<(), StepError> {
         let node = &self.host.config.node;
         for cache in self.host.catalog.view().table::<Cache>()?.iter() {

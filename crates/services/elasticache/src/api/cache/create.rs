@@ -172,7 +172,7 @@ pub(crate) async fn write_new_telling(
         let ports = PortTable::read(context.catalog()).await?;
         for (endpoint_id, endpoint) in &endpoints {
             txn = txn.insert(endpoint_id, endpoint);
-            // Another gateway may have given the address away at the same moment: the request is then made again.
+            // Another gateway may have claimed the address concurrently; the request is then retried.
             let claimed = ports.claim(txn, endpoint.at, endpoint_id);
             txn = claimed.ok_or_else(|| CatalogError::Conflict {
                 key: key_of::<Endpoint>(endpoint_id),

@@ -5,7 +5,7 @@ use quorate_control::Stored;
 use crate::api::{Context, ElastiCacheError, Kind, Result};
 use crate::model::{Cache, CacheKind, Member, MemberNumber, ShardNumber};
 
-/// All caches of the region at one moment.
+/// A snapshot of all the region's caches.
 pub(crate) struct Caches(Vec<Stored<Cache>>);
 
 /// A cache cluster: a member of a group, or a cache of its own.

@@ -1,4 +1,4 @@
-//! The members of every modification of a cache: which settings change with the answer, and which wait.
+//! The request parameters shared by all modifications of a cache: which settings apply at once, and which become pending.
 //!
 //! Settings that restart no engine take effect with the answer; agents see them. The others go to `pending`, and the
 //! controller carries them out, at once or in the maintenance window.
@@ -13,7 +13,7 @@ use crate::api::{Context, ElastiCacheError, Result, check, invalid, parameter_gr
 use crate::model::{Cache, Engine, ParameterGroup, Status};
 use crate::offerings::{default_group, family_told, version_key};
 
-/// Applies the plain members of the request, and the other settings that take effect with the answer.
+/// Applies the plain request parameters, and the other settings that take effect with the answer.
 pub(crate) fn change_settings(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
     let params = &context.params;
     let settings = &mut cache.settings;
@@ -37,8 +37,8 @@ pub(crate) fn change_settings(context: &Context<'_>, cache: &mut Cache) -> Resul
     Ok(())
 }
 
-/// Lets a new engine version wait; a version of another family takes a parameter group of that.
-/// Gives the parameter group that the cache then has, where it has to be held.
+/// Makes a new engine version pending; a version of another family takes a parameter group of that family. Returns the parameter
+/// group that the cache then has, where it has to be held.
 pub(crate) async fn change_waiting(
     context: &Context<'_>,
     cache: &mut Cache,
@@ -64,7 +64,7 @@ pub(crate) async fn change_waiting(
     change_parameter_group(context, cache, engine, &version).await
 }
 
-/// Lets another version wait, or tells another one in place of that in force, which stands for it.
+/// Makes another version pending, or only changes the reported version if the running one stands in for it.
 pub(crate) async fn change_version(
     context: &Context<'_>,
     cache: &mut Cache,
@@ -148,7 +148,7 @@ async fn change_parameter_group(
     Ok(group.stored)
 }
 
-/// Says whether what waits is carried out at once, and shows it in the status.
+/// Records whether pending changes apply immediately, and shows that in the status.
 pub(crate) fn finish(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
     let now = context.params.flag("ApplyImmediately")?;
     cache.pending.apply_now = !cache.pending.is_empty() && (cache.pending.apply_now || now);

@@ -1,4 +1,4 @@
-//! The members of every request for a new cache.
+//! The request parameters shared by all actions that create a cache.
 
 use quorate_base::ZoneName;
 use quorate_control::Stored;

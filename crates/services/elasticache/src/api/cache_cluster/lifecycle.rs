@@ -58,7 +58,7 @@ pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
             ));
         }
         for (shard, members) in nodes_named(cluster, &nodes)? {
-            // Sentinels may take a primary that restarts for lost while it comes back and takes writes: another one leads first.
+            // Switch over first: Sentinels may consider a restarting primary down while it comes back and accepts writes.
             cache.orders.extend(hand_over(&cache, shard, &members));
             cache.orders.push(Order::Reboot(shard, members));
         }

@@ -1,4 +1,4 @@
-//! Authentication of a group's clients: everybody, who has a token, or the users of a group.
+//! Authentication of a group's clients: none, an AUTH token, or a user group.
 
 use quorate_base::UnixMillis;
 

@@ -71,7 +71,8 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     Ok(vec![shape::to_element(context, &stored)])
 }
 
-/// Each shard of a snapshot is loaded whole before its keys are spread. A smaller node would evict keys that the group has room for.
+/// Each shard of a snapshot is loaded whole before its keys are spread. A smaller node would evict keys that the group has
+/// capacity for.
 fn check_space(settings: &Settings, snapshot: &Snapshot) -> Result<()> {
     let memory = |of: &Settings| find_node_type(&of.node_type).map(|node| node.maxmemory_bytes);
     let spreads = usize::from(settings.shards) > snapshot.shards.len();

@@ -50,7 +50,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// A cache that is to go, with the record of its last snapshot when one is asked for.
+/// A cache marked for deletion, with the record of its final snapshot when one is asked for.
 pub(crate) async fn deleted(
     context: &Context<'_>,
     kind: Kind,

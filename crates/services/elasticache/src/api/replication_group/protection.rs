@@ -5,7 +5,7 @@ use crate::api::{Context, Result, invalid, refused};
 use crate::model::{Auth, Cache, Durability, Engine, Order, Settings, Shard, Transit};
 use crate::offerings::version_key;
 
-/// Reads both for a new group.
+/// Reads encryption in transit and durability for a new group.
 pub(super) async fn of_new(context: &Context<'_>, settings: &mut Settings) -> Result<()> {
     settings.set_transit(transit(context, Transit::Off)?);
     settings.durability = durability(context)?;
@@ -15,7 +15,7 @@ pub(super) async fn of_new(context: &Context<'_>, settings: &mut Settings) -> Re
     Ok(())
 }
 
-/// Lets the changes that a request asks for wait.
+/// Records the requested changes as pending.
 pub(super) async fn change(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
     let settings = &cache.settings;
     let pending = &mut cache.pending;
@@ -60,8 +60,8 @@ pub(super) fn check_durable(settings: &Settings) -> Result<()> {
     refused("Durability needs cluster mode, Multi-AZ and at least one replica in each shard.")
 }
 
-/// Checks that durability holds while slots move. Only Valkey 8 and later tell their replicas that a slot is on its way. With other
-/// engines a successor takes the keys that have left for missing, and clients' next writes replace them.
+/// Checks that durability holds while slots move. Only Valkey 8 and later tell their replicas that a slot is migrating. With
+/// other engines a successor takes the keys that have left for missing, and clients' next writes replace them.
 pub(super) fn check_resharding(settings: &Settings) -> Result<()> {
     let tells_replicas =
         settings.engine == Engine::Valkey && version_key(&settings.engine_version) >= vec![8];
@@ -88,7 +88,7 @@ pub(super) fn effective(cache: &Cache) -> Durability {
         .unwrap_or(Durability::Disabled)
 }
 
-/// `TransitEncryptionEnabled` and `TransitEncryptionMode`. What the request leaves out stays as in `before`.
+/// `TransitEncryptionEnabled` and `TransitEncryptionMode`. An omitted parameter stays as in `before`.
 fn transit(context: &Context<'_>, before: Transit) -> Result<Transit> {
     let enabled = context.params.boolean("TransitEncryptionEnabled")?;
     let mode = match context.params.text("TransitEncryptionMode") {

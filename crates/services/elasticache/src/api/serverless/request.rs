@@ -1,4 +1,4 @@
-//! The members that creating and modifying a serverless cache have in common.
+//! The request parameters that creating and modifying a serverless cache have in common.
 
 use std::ops::RangeInclusive;
 

@@ -235,7 +235,7 @@ async fn redis_becomes_valkey_and_nothing_else_does() {
     };
     let asked = waiting("&Engine=valkey").await;
     assert_eq!(asked, valkey("8.0.1", "default.valkey8"));
-    // What waits stays when something else is changed.
+    // Pending changes survive an unrelated modification.
     let later = waiting("&SnapshotRetentionLimit=1").await;
     assert_eq!(later, valkey("8.0.1", "default.valkey8"));
     let other = waiting("&Engine=valkey&EngineVersion=7.2").await;

@@ -1,4 +1,4 @@
-//! What is planned for a cache of two shards of three members, as agents report them.
+//! Tests of the plans for a cache of two shards of three members, given the agents' reports.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -20,11 +20,11 @@ struct Region {
     down: Vec<(u16, u16)>,
     /// Bytes that members have of the replication stream; 0 where nothing is said.
     offsets: BTreeMap<(u16, u16), u64>,
-    /// Replicas that hold their primary for gone.
+    /// Replicas that consider their primary down.
     losing: Vec<(u16, u16)>,
     /// Members that may lack something.
     lacking: Vec<(u16, u16)>,
-    /// For how long they have.
+    /// How long the replicas have considered their primary down.
     lost_ms: u64,
     /// Members whose nodes a new leader of the catalog has not heard yet.
     unheard: Vec<u16>,

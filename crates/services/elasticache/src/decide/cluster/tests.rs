@@ -1,4 +1,4 @@
-//! What a member of two shards does, case by case.
+//! Tests of a member's steps in a cluster of two shards.
 
 use quorate_base::{Epoch, UnixMillis};
 
@@ -361,7 +361,7 @@ fn a_stopped_primary_has_a_successor_once_the_record_has_a_later_election() {
     assert_eq!(idle, Some(MemberNumber(1)), "it has no slots");
 }
 
-/// What a primary that was replaced hears last of its successor may be older than the change: then nobody has the slots.
+/// A replaced primary's last gossip from its successor may predate the failover. The slots then have no owner in its view.
 #[test]
 fn a_replica_that_knows_no_owner_of_its_slots_has_its_role_and_takes_over() {
     let mut world = World::new((1, 2));

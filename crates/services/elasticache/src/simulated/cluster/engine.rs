@@ -1,4 +1,4 @@
-//! Engines of one shard, as far as it matters who believes to lead. After Redis's cluster specification.
+//! Model engines of one shard, reduced to which of them considers itself primary. Follows Redis's cluster specification.
 
 use quorate_engines::redis::{ClusterLead, ClusterNode, ClusterNodeId, SLOTS};
 
@@ -10,7 +10,7 @@ const SILENCE_MAX: u64 = 15;
 /// Steps for which a primary that has started serves nobody: others may have replaced it.
 const REJOIN: u64 = 20;
 
-/// What an engine heard last of another one.
+/// An engine's latest gossip about another one.
 #[derive(Debug, Clone, Copy)]
 struct Heard {
     follows: Option<usize>,
@@ -22,7 +22,7 @@ struct Heard {
 pub(super) struct Server {
     pub(super) data: Data,
     pub(super) epoch: u64,
-    /// Who has the shard's slots, as far as it knows.
+    /// The owner of the shard's slots, in this engine's view.
     pub(super) owner: Option<usize>,
     serves_from: u64,
     heard: [Heard; MEMBERS],
@@ -78,7 +78,7 @@ impl Servers {
         known.max(Some(server.epoch)) >= newest
     }
 
-    /// All that can reach each other tell what they are.
+    /// Exchanges gossip between all engines that can reach each other.
     pub(super) fn gossip(&mut self, reached: [bool; MEMBERS], now: u64) {
         let there =
             |servers: &[Server], member: usize| reached[member] && servers[member].data.runs;
@@ -95,7 +95,7 @@ impl Servers {
                     let newer =
                         self.all[listener].hear(listener, teller, told, owner == Some(teller));
                     if let Some((owner, heard)) = newer {
-                        // Who claims slots that another one has at a newer epoch is told so.
+                        // An engine that claims slots is told if another has them at a newer epoch.
                         let at = self.all[teller].heard[owner].at;
                         self.all[teller].hear(teller, owner, Heard { at, ..heard }, true);
                     }
@@ -104,7 +104,7 @@ impl Servers {
         }
     }
 
-    /// For the story: of each who runs whom it follows, who has the slots, its epoch and how many writes it has.
+    /// A trace summary of each running engine: its primary, the slots' owner, its epoch and its number of writes.
     pub(super) fn in_short(&self) -> String {
         let short = |server: &Server| match server {
             server if !server.data.runs => String::from("down"),
@@ -135,7 +135,7 @@ impl Servers {
         (server.data.follows.is_none() && lead.has_slots).then_some(lead)
     }
 
-    /// It comes up as a replica of who leads since this epoch.
+    /// Makes the engine start as a replica of the successor elected at this epoch.
     pub(super) fn follow_successor(&mut self, own: usize, successor: usize, epoch: u64) {
         let server = &mut self.all[own];
         server.heard[successor].follows = None;
@@ -197,7 +197,7 @@ impl AsMut<Data> for Server {
 }
 
 impl Server {
-    /// Takes in what another one is. Answers who has its slots instead, if that is newer.
+    /// Applies another engine's gossip. Returns the newer owner of the slots that it claims, if any.
     fn hear(
         &mut self,
         own: usize,
@@ -207,7 +207,7 @@ impl Server {
     ) -> Option<(usize, Heard)> {
         self.heard[from] = told;
         if told.follows.is_some() {
-            // Who follows has no slots.
+            // A replica owns no slots.
             if self.owner == Some(from) {
                 self.owner = None;
             }

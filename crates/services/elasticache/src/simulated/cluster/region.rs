@@ -21,7 +21,7 @@ use crate::simulated::host::{Fault, Host};
 use crate::simulated::world::{LEASE, Ledger, Ran, STEP_MS, World, play};
 
 const SHARD: ShardNumber = ShardNumber(1);
-/// Most steps between two looks of an agent.
+/// Most steps between two polls of an agent.
 const POLL_MAX: u64 = 4;
 
 /// A rule that the agents do not keep.
@@ -30,7 +30,7 @@ pub(in crate::simulated) enum Broken {
     Nothing,
     /// An engine starts without waiting for an election.
     StartsAtOnce,
-    /// What an engine lacked is forgotten once it stops in order.
+    /// An engine's data counts as complete after a clean shutdown, even if it was not before.
     Forgets,
 }
 
@@ -49,7 +49,7 @@ struct Agent {
     next_poll: u64,
     /// The record, as it saw it last.
     seen: Topology,
-    /// What it says in its session, and when it was last heard.
+    /// The agent's latest report, and when it was last heard.
     told: Option<MemberReport>,
     heard: u64,
 }
@@ -157,7 +157,7 @@ impl Region {
         agent.promoted_at = None;
     }
 
-    /// Clients write to who serves; what a replica has is confirmed.
+    /// Clients write to the serving primary; a write is confirmed once a replica has it.
     fn write(&mut self, reached: [bool; MEMBERS]) {
         if !self.now.is_multiple_of(5) {
             return;
@@ -173,7 +173,7 @@ impl Region {
         }
     }
 
-    /// What `agent::member` does at each look. `has_catalog`: it can read and write records.
+    /// Models one poll of `agent::member`. `has_catalog`: it can read and write records.
     fn poll(&mut self, own: usize, has_catalog: bool) {
         if has_catalog && self.rng.random_ratio(7, 10) {
             self.agents[own].seen = self.topology.clone();
@@ -274,7 +274,7 @@ impl Region {
         });
     }
 
-    /// What the controller does about successions.
+    /// Models the controller's failover decisions.
     fn control(&mut self) {
         let agents = self.agents.iter().enumerate();
         let alive = agents.filter(|(_, agent)| self.now - agent.heard <= LEASE);

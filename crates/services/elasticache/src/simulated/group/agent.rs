@@ -1,4 +1,4 @@
-//! What one node's agent keeps in mind of its member, and what it reports.
+//! A model agent's state for its member, and its reports.
 
 use std::net::SocketAddr;
 
@@ -15,7 +15,7 @@ use crate::simulated::world::STEP_MS;
 #[derive(Debug, Clone)]
 pub(super) struct Agent {
     pub(super) host: Host,
-    /// What is on disk of how the engine ended.
+    /// The on-disk marker of a clean shutdown with complete data.
     pub(super) marked_whole: bool,
     pub(super) is_whole: bool,
     /// The newest epoch of the record whose writes the engine has.
@@ -26,7 +26,7 @@ pub(super) struct Agent {
     pub(super) contradicts_since: Option<u64>,
     pub(super) due_since: Option<u64>,
     pub(super) followed_since: Option<u64>,
-    /// Whom its engine follows, as far as it knows.
+    /// Its engine's primary, as far as the agent knows.
     pub(super) role: Option<usize>,
     pub(super) promotable: bool,
     pub(super) primary_dead: bool,
@@ -37,7 +37,7 @@ pub(super) struct Agent {
     pub(super) seen: Cache,
     /// Where its node's Sentinel says that the primary is.
     pub(super) elected: Option<usize>,
-    /// What it says in its session, and when it was last heard.
+    /// The agent's latest report, and when it was last heard.
     pub(super) told: Option<MemberReport>,
     pub(super) heard: u64,
 }

@@ -1,4 +1,4 @@
-//! What agents and the controller do at each look, with the product's own decisions and transitions.
+//! Models each poll of the agents and the controller, with the product's own decisions and transitions.
 
 use std::net::SocketAddr;
 
@@ -22,7 +22,7 @@ const REPLACE_AFTER: u64 = 100;
 const RELEASE_MAX_MS: u64 = 10_000;
 
 impl Region {
-    /// What `agent::sentinel` does at each look.
+    /// Models one poll of `agent::sentinel`.
     pub(super) fn keep_sentinel(&mut self, own: usize, has_catalog: bool) {
         let seen = self.agents[own].seen.clone();
         let shard = &seen.topology.shards[&SHARD];
@@ -83,7 +83,7 @@ impl Region {
         record.node.clone().expect("it is placed")
     }
 
-    /// What `agent::member` does at each look.
+    /// Models one poll of `agent::member`.
     pub(super) fn poll(&mut self, own: usize, has_catalog: bool) {
         let cache = self.agents[own].seen.clone();
         let shard = &cache.topology.shards[&SHARD];
@@ -232,7 +232,7 @@ impl Region {
         }
     }
 
-    /// What `agent::handover` does for a primary that is to.
+    /// Models `agent::handover` for an outgoing primary.
     fn hand_over(&mut self, own: usize) {
         let shard = &self.agents[own].seen.topology.shards[&SHARD];
         let is_primary = shard.primary == Some(MemberNumber(number(own)));
@@ -269,7 +269,7 @@ impl Region {
         reports.collect()
     }
 
-    /// What the controller does about successions.
+    /// Models the controller's failover decisions.
     pub(super) fn control(&mut self) {
         let agents = self.agents.iter().zip(&self.sentinels);
         let alive = agents.filter(|(agent, _)| self.now - agent.heard <= LEASE);
@@ -318,7 +318,7 @@ fn ms_since(since: Option<u64>, now: u64) -> u64 {
     since.map_or(0, |since| (now - since) * STEP_MS)
 }
 
-/// What a Sentinel answers: where the primary is, what it knows besides, and since which epoch.
+/// A Sentinel's reply: the primary's address, its monitoring state, and the configuration epoch.
 pub(super) fn said(watch: &Watch) -> (SocketAddr, Watched, u64) {
     let replicas = (0..MEMBERS)
         .filter(|member| watch.may_promote(*member))

@@ -18,7 +18,7 @@ use crate::simulated::host::Fault;
 use crate::simulated::world::{LEASE, Ledger, Ran, STEP_MS, World, play};
 
 pub(super) const SHARD: ShardNumber = ShardNumber(1);
-/// Most steps between two looks of an agent.
+/// Most steps between two polls of an agent.
 const POLL_MAX: u64 = 5;
 /// How long a primary takes to restart, and be replaced.
 const QUIET: u64 = 50;
@@ -107,7 +107,8 @@ impl Region {
         self.agents[one].host.has_power() && (one == other || (reached[one] && reached[other]))
     }
 
-    /// Breaks something, but never the last copy of what was confirmed. Who lost its primary is one once it leads.
+    /// Breaks something, but never the last copy of what was confirmed. A replica that lost its primary counts as a copy once it
+    /// is promoted.
     fn fault(&mut self) {
         let member = self.rng.random_range(0..MEMBERS);
         let reached = self.reached();
@@ -214,7 +215,7 @@ impl Region {
         } else if let Some(primary) = shard.primary {
             let member = shard.members.get_mut(&primary).expect("a member");
             member.restarts += 1;
-            // A Sentinel is away already. One that comes back at this very moment may elect who has less.
+            // A Sentinel is already down. If it returned right now, it could elect a replica with less data.
             self.quiet_until = self.now + QUIET;
         }
     }
@@ -235,7 +236,7 @@ impl Region {
         }
     }
 
-    /// A client of any node writes to who leads as far as that one knows. What a replica has is confirmed.
+    /// A client on any node writes to the primary in that node's view. A write is confirmed once a replica has it.
     fn write(&mut self) {
         if !self.now.is_multiple_of(5) {
             return;

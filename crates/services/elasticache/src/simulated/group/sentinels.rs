@@ -11,7 +11,7 @@ const DOWN_AFTER: u64 = 10;
 /// A Sentinel waits so long in all: for a closed port, or while its keeper asks the silent node.
 const GONE_AFTER: u64 = 30;
 const FAILOVER_TIMEOUT: u64 = 20;
-/// So much later than the others, at most, a Sentinel tries again.
+/// The maximum jitter of a Sentinel's retry.
 const DESYNC_MAX: u64 = 10;
 const INFO_PERIOD: u64 = 10;
 /// A replica that is to be promoted has answered within five pings.
@@ -21,15 +21,15 @@ const CONTRADICTION_MAX: u64 = FAILOVER_TIMEOUT;
 /// A replica without a link for ten times `DOWN_AFTER` before its primary was gone is not promoted.
 const UNLINKED_MAX: u64 = 10 * DOWN_AFTER;
 
-/// What a Sentinel knows of a server.
+/// A Sentinel's view of a server.
 #[derive(Debug, Clone, Copy, Default)]
 struct Known {
     /// When it answered last.
     heard: u64,
-    /// When it said last what follows.
+    /// When the server last reported the state below.
     told: u64,
     follows: Option<usize>,
-    /// Since when it has said that.
+    /// Since when the server has reported its current primary.
     follows_since: u64,
     offset: usize,
     promotable: bool,
@@ -43,7 +43,7 @@ struct Failover {
     promoted: usize,
 }
 
-/// What a Sentinel watches under the group's name.
+/// A Sentinel's monitoring state for the group.
 #[derive(Debug, Clone)]
 pub(super) struct Watch {
     pub(super) primary: usize,
@@ -71,7 +71,7 @@ impl Sentinel {
     pub(super) fn start(&mut self) {
         self.runs = true;
         self.watch = None;
-        // What its file tells of, and one more.
+        // One above the epochs in its configuration file.
         self.epoch = self.epoch.max(self.voted) + 1;
         self.voted = self.epoch;
     }
@@ -154,7 +154,7 @@ impl Watch {
         }
     }
 
-    /// The known replica that has most.
+    /// The known replica with the most data.
     fn best(&self, now: u64) -> Option<usize> {
         let down_for = self.down_since.map_or(0, |since| now - since);
         let fits = |member: &usize| {
@@ -232,7 +232,7 @@ pub(super) fn step(
     told
 }
 
-/// Asks for votes when another Sentinel, too, holds the primary for gone; whom to promote when it has a majority.
+/// Requests votes once another Sentinel also considers the primary down. With a majority, returns the replica to promote.
 fn elect(
     all: &mut [Sentinel],
     own: usize,
@@ -272,7 +272,7 @@ fn elect(
         })
 }
 
-/// Once who was promoted says that it leads, all others are to follow it.
+/// Once the promoted server reports that it is primary, points all others at it.
 fn finish(watch: &mut Watch, servers: &mut [Data], meets: &impl Fn(usize) -> bool, now: u64) {
     let Some(failover) = watch.failover else {
         return;

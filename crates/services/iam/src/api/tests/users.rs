@@ -79,7 +79,7 @@ async fn a_delegate_hands_out_no_more_than_the_boundary() {
         app[1],
         boundary,
     ];
-    // Members that the action does not have must not satisfy the policy.
+    // Request parameters that the action does not have must not satisfy the policy.
     for members in [&own[..2], &own] {
         lead.denied("AttachUserPolicy", members, "user/lead").await;
     }

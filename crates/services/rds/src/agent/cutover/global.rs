@@ -367,7 +367,7 @@ impl Step<'_> {
                 .await?;
             return Ok(());
         }
-        // An engine that is refused its log looks connected for a moment at each attempt.
+        // An engine that is refused its log looks connected briefly at each attempt.
         let is_stuck = primary.is_some() && !memory.heartbeats.has_progressed();
         memory.stuck_since = is_stuck.then(|| memory.stuck_since.unwrap_or_else(Instant::now));
         let Some(primary) = primary else {

@@ -35,7 +35,7 @@ impl Member {
             },
             reads_only: false,
             aurora: None,
-            // Accounts that come in with tokens are among what is replayed.
+            // The replayed log may create accounts that use IAM tokens.
             token_desk: self.host.token_desk(&self.resource_id),
         };
         let paths = MysqlPaths::new(place.root(), &self.host.account)?;

@@ -27,8 +27,8 @@ const NOT_THERE: u32 = 1236;
 const APPLY_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl Member {
-    /// Has a server that led follow the one that leads now. What nobody had answered for is undone as it starts; what it has
-    /// beyond that its primary refuses (see `watch_mysql_stream`).
+    /// Rejoins a former primary as a replica of the current one. Its unacknowledged transactions are rolled back at startup. If
+    /// it has diverged beyond that, the primary refuses it (see `watch_mysql_stream`).
     pub(super) async fn return_to(
         &mut self,
         assignment: &Assignment,
@@ -43,7 +43,7 @@ impl Member {
         }
         match self.start_follower(assignment, Some(to.clone())).await {
             Err(StepError::Engine(error @ EngineError::ExitedEarly { .. })) => {
-                // Only rows can be undone. The primary has all that anybody was told of.
+                // Only rows can be undone. The primary has every acknowledged commit.
                 tracing::warn!(instance = %assignment.id(), %error, "a copy cannot be resynchronized: it is rebuilt");
                 Ok(self.paths.remove_data()?)
             }
@@ -64,7 +64,7 @@ impl Member {
         let is_replica = facts.is_replica;
         if is_replica {
             server.allow_pausing().await?;
-            // Replicas of its own begin with what it has. It may stand still for that, and answer nothing.
+            // Its own replicas are seeded from its data. It may be paused for that, and not respond.
             self.keep_snapshots(assignment).await?;
             if self.taking.is_some() {
                 return Ok(Progress::Steady);
@@ -76,7 +76,7 @@ impl Member {
         let is_paused = is_replica && self.record_pause(assignment, is_stopped).await?;
         self.watch_data(assignment).await;
         self.storage_full = self.follower_lacks_space(facts);
-        // After the state was read: a standby that has applied everything is not ready before this has been looked at.
+        // After the state was read: a standby that has applied everything is not ready before this has been checked.
         let renewal = self.reason_to_renew(assignment, server, is_replica).await?;
         let differs = renewal.is_some();
         let mut takeover = self
@@ -116,7 +116,7 @@ impl Member {
         if let Some(Trouble::Applying(code)) = state.and_then(|state| state.trouble)
             && !is_replica
         {
-            // Nobody may count on what it receives: it answers no more, and the primary goes on without it.
+            // No commit may rely on this standby: it stops acknowledging, and the primary continues without it.
             apply_received(server).await?;
             self.report_stopped_applier(assignment, code).await?;
         }
@@ -279,7 +279,8 @@ impl Member {
             if assignment.instance().topology.is_promotable(own)
                 && cannot_apply(follow_state(server).await?)
             {
-                // To follow anew would forget what it has answered for. Its primary gives it up first.
+                // Changing the source would discard events that the standby has acknowledged. Its primary must first stop relying
+                // on it.
                 return Ok(false);
             }
             follow(server, &source).await?;
@@ -327,7 +328,7 @@ impl Member {
             MemberMarker::read(&self.paths)?.is_some_and(|m| m.role == MemberRole::Standby);
         apply_rest(server, APPLY_TIMEOUT).await?;
         if was_standby && cannot_apply(follow_state(server).await?) {
-            // Somebody was told of what it lacks.
+            // It lacks commits that were acknowledged to clients.
             let why = "it cannot apply what it has received: see its log";
             return Err(StepError::Host(why.to_owned()));
         }

@@ -34,7 +34,7 @@ impl AgentHost {
         }
     }
 
-    /// As `mysql`, with the version that the program has at this moment.
+    /// As `mysql`, with the version that the program currently has.
     pub async fn mysql_now(&self, engine_version: &str) -> Result<MysqlHost, StepError> {
         let host = self.mysql(engine_version)?;
         let old = host.install.clone();

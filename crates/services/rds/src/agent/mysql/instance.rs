@@ -76,7 +76,7 @@ impl Member {
                 replicates: follows.is_some(),
                 pair: self.pair(assignment, start)?,
             },
-            // The first round tells it again, and who may write all the same.
+            // The first round sets this again, with the accounts that may still write.
             reads_only: self.data.reads_only(),
             aurora: None,
             token_desk: self.host.token_desk(&self.resource_id),
@@ -99,7 +99,7 @@ impl Member {
         Ok(engine)
     }
 
-    /// The server's part beside a standby, or as one.
+    /// The server's role beside a standby, or as one.
     fn pair(&self, assignment: &Assignment, start: &Start) -> Result<Pair, EngineError> {
         let instance = assignment.instance();
         let topology = &instance.topology;
@@ -115,7 +115,8 @@ impl Member {
         })
     }
 
-    /// Each epoch has its own: a primary that was replaced would pass over what it once wrote itself, and had undone.
+    /// The server id, which differs in each epoch. Otherwise a replaced primary would skip events that it once wrote itself and
+    /// has rolled back.
     pub(super) fn mysql_server_id(&self, assignment: &Assignment, node: &NodeId) -> u32 {
         let epoch = assignment.instance().topology.epoch;
         server_id(&format!("{}/{node}/{epoch}", self.resource_id))
@@ -170,7 +171,7 @@ impl Member {
         // A restore applies the log as a follower does.
         if has_copies || is_archived(assignment.instance()) {
             note_disabled_events(server).await?;
-            // A failed round would delay the next look at the standby.
+            // A failed round would delay the next poll of the standby.
             if let Err(error) = self.tell_caveats(assignment, server).await {
                 tracing::warn!(instance = %assignment.id(), %error, "the log was not checked for statements that copies apply differently");
             }
@@ -223,7 +224,7 @@ impl Member {
         let Some(engine) = self.engine.as_mut() else {
             return Ok(false);
         };
-        // A server that started full may have room again before its first poll.
+        // A server that started full may have space again before its first poll.
         if engine.reads_only == reads_only && server.is_full().await == reads_only {
             return Ok(false);
         }
@@ -259,7 +260,7 @@ impl Member {
         Ok(())
     }
 
-    /// Has the server log who asks what, as its option group says.
+    /// Configures the server's audit log, as its option group says.
     pub(super) async fn keep_audit(
         &mut self,
         assignment: &Assignment,

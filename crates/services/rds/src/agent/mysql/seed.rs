@@ -13,8 +13,8 @@ use crate::model::{Restore, Snapshot, SnapshotStatus, resource_id};
 use crate::offerings::major_of;
 
 impl Member {
-    /// Lays down what the source has, once that is in the archive. A copy that is there stays until then, and its engine may
-    /// run on it.
+    /// Restores the source's snapshot, once that is in the archive. A copy that is there stays until then, and its engine may run
+    /// on it.
     pub(super) async fn seed(
         &mut self,
         assignment: &Assignment,
@@ -53,7 +53,7 @@ impl Member {
                     .topology
                     .is_promotable(&self.host.config.node) =>
             {
-                // It has protected the primary's commits so far. It answers no more, so that the primary gives it up.
+                // It has protected the primary's commits so far. It stops acknowledging, so that the primary gives it up.
                 if let Some(server) = self.host.mysql_server(&self.resource_id) {
                     apply_received(&server).await?;
                 }
@@ -83,7 +83,7 @@ impl Member {
         }
     }
 
-    /// The identity of a seed: a replica, or one life of a standby.
+    /// The identity of a seed: a replica, or one incarnation of a standby.
     fn seeded(&self, assignment: &Assignment) -> String {
         let copy = assignment.instance().copy_name(&self.host.config.node);
         copy.filter(|_| assignment.instance().source.is_none())
@@ -111,7 +111,7 @@ impl Member {
             self.paths.take_image()?;
             return Ok(self.mark(assignment, &from.lineage, role)?);
         }
-        // From here on the present copy promises nothing to anybody.
+        // From here on no commit relies on the present copy.
         self.end_engine(StopMode::Fast).await;
         let Some(incarnation) = self.begin_another_life(assignment).await? else {
             return Ok(self.paths.discard_image()?);
@@ -131,7 +131,7 @@ impl Member {
     async fn end_seed(&self, id: &str) -> Result<(), StepError> {
         let ended = retry(|| async {
             let seed = self.host.catalog.read::<Snapshot>(id).await?;
-            // The controller removes what was taken for a life that is over.
+            // The controller removes the seeds of past incarnations.
             let Some(seed) = seed.filter(|s| s.record.status != SnapshotStatus::Deleting) else {
                 return Ok(());
             };

@@ -1,4 +1,4 @@
-//! A MySQL's or MariaDB's look at its standby.
+//! Monitors the standby of a MySQL or MariaDB primary.
 
 use quorate_mysql::{
     REPLICATION_USER, RunningMysql, StandbyState, admit_standby, commit_once, listen_to_standby,
@@ -13,7 +13,7 @@ use crate::agent::sync::Seen;
 use crate::model::Order;
 
 impl Member {
-    /// Looks at the standby, and takes the step that is due. True when one was taken.
+    /// Polls the standby, and takes the step that is due. True when one was taken.
     pub(crate) async fn keep_mysql_in_step(
         &mut self,
         assignment: &Assignment,
@@ -47,7 +47,7 @@ impl Member {
 }
 
 impl Seen {
-    /// `answered` is how many answers had come when the primary last looked.
+    /// The standby's state from MySQL's view. `answered` is the count of semi-sync acknowledgements at the last poll.
     fn by_mysql(state: StandbyState, answered: Option<u64>) -> Seen {
         Seen {
             progress: state.connected.then_some(state.answers),

@@ -160,7 +160,7 @@ impl InstanceEngine for Postgres {
             .lay_log(assignment, place, log, Layout::Wal(&folder))
             .await?;
         let (server, config, control) = member.aside_postgres(assignment, place).await?;
-        // Without a transaction after it the moment is where the log ends.
+        // If no transaction follows the restore target, recover to the end of the WAL.
         let to = log.to.filter(|_| laid.goes_beyond);
         Ok(match sums {
             Some(sums) => server.replay_to_checksums(config, &control, sums).await,
@@ -211,7 +211,7 @@ impl InstanceServer for RunningPostgres {
         member: &Member,
         assignment: &Assignment,
     ) -> Result<(), StepError> {
-        // They rewind to this checkpoint.
+        // Followers rewind to this checkpoint.
         self.checkpoint().await?;
         keep_slots(&*self.admin().await?, &member.wanted_slots(assignment)).await
     }

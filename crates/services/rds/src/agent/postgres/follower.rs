@@ -77,7 +77,7 @@ impl Member {
             }
             keep_slots(&*server.admin().await?, &self.wanted_slots(assignment)).await?;
             if assignment.instance().upgrade.is_some() {
-                // Its source stands still for a while, and is another one afterwards.
+                // Its source stops for the upgrade, and then runs another major version.
                 return self.upgrade_replica(assignment).await;
             }
         } else {
@@ -109,8 +109,8 @@ impl Member {
         Ok(true)
     }
 
-    /// Whether the engine cannot go on, as its primary has been given more of something than it has. Started again it has as
-    /// much.
+    /// Whether replay is blocked because the primary has a higher limit, such as `max_connections`. A restart raises the limit to
+    /// match.
     async fn is_outgrown(
         &self,
         assignment: &Assignment,

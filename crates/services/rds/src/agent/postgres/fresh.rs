@@ -20,7 +20,7 @@ use crate::decide::stream::FreshCopy;
 use crate::model::EventCategory;
 use crate::model::Instance;
 
-/// First and longest pause after a copy that could not be made while the engine runs on the present one.
+/// The minimum and maximum backoff after a copy that could not be made while the engine runs on the present one.
 const REST_MIN: Duration = Duration::from_secs(3);
 const REST_MAX: Duration = Duration::from_secs(60);
 
@@ -57,7 +57,7 @@ impl Tries {
         ));
     }
 
-    /// Whether the next one is not due yet.
+    /// Whether the backoff before the next attempt is still running.
     pub(crate) fn rests(&self) -> bool {
         self.rest_until.is_some_and(|until| Instant::now() < until)
     }
@@ -109,7 +109,7 @@ impl Member {
         }
         let tools = PostgresTools::new(self.host.postgres(version)?, paths.clone());
         let grown = self.grown.clone();
-        // A copy beside a running engine is no step of the driver, and has no turn yet.
+        // A copy beside a running engine is no step of the driver, and has no permit yet.
         let turn = self
             .turn
             .is_none()
@@ -140,7 +140,7 @@ impl Member {
     /// Replaces the present copy by the fresh one, which is whole. Not while the primary says that it may be promoted: then
     /// the fresh one goes.
     pub(crate) async fn take_fresh(&mut self, assignment: &Assignment) -> Result<(), StepError> {
-        // From here on the present copy promises nothing to anybody.
+        // From here on no commit relies on the present copy.
         self.end_engine(StopMode::Fast).await;
         let incarnation = self.begin_another_life(assignment).await?;
         let (Some(fresh), Some(incarnation)) = (self.fresh.take(), incarnation) else {
@@ -160,8 +160,8 @@ impl Member {
         Ok(())
     }
 
-    /// A standby that is copied afresh begins another life: what its primary is about to declare of the old copy must not
-    /// hold for this one. None when it was declared already, or the member is gone or has come to lead.
+    /// Starts a new incarnation of a standby that is copied afresh, so that a pending in-sync declaration for the old copy cannot
+    /// apply to the new one. None if it was already declared in sync, or the member is gone or is now primary.
     pub(crate) async fn begin_another_life(
         &self,
         assignment: &Assignment,

@@ -25,7 +25,7 @@ impl AgentHost {
         })
     }
 
-    /// As `postgres`, with the version that the programs have at this moment.
+    /// As `postgres`, with the version that the programs currently have.
     pub async fn postgres_now(&self, engine_version: &str) -> Result<PostgresHost, StepError> {
         let host = self.postgres(engine_version)?;
         let old = host.install.clone();

@@ -165,7 +165,7 @@ impl Member {
         Ok(digest)
     }
 
-    /// Ends what clients of a PostgreSQL that leads were writing when they were told to read only.
+    /// Terminates the writes that were in progress when a PostgreSQL primary became read-only.
     pub(crate) async fn end_postgres_writes(
         &mut self,
         admin: &tokio_postgres::Client,
@@ -182,7 +182,7 @@ impl Member {
         Ok(())
     }
 
-    /// Looks at a PostgreSQL's standby and takes the step that is due. True when one was taken.
+    /// Polls a PostgreSQL's standby and takes the step that is due. True when one was taken.
     pub(crate) async fn keep_postgres_in_step(
         &mut self,
         assignment: &Assignment,

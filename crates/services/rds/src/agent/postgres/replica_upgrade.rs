@@ -2,8 +2,8 @@
 //!
 //! It cannot follow from where it is, so what its source has is copied beside its data. Its engine serves what it has meanwhile.
 //!
-//! Invariant: one transaction gives the replica the version and another life. Before it, the present copy counts. After it the
-//! node makes a copy for that life, and finds the whole one.
+//! Invariant: one transaction gives the replica the version and a new incarnation. Before it, the present copy counts. After it
+//! the node makes a copy for that incarnation, and finds the complete one.
 
 use quorate_base::UnixMillis;
 use quorate_control::Progress;
@@ -56,7 +56,7 @@ impl Member {
         Ok(Progress::Waiting)
     }
 
-    /// The moment from which on the replica is of the other version. Does nothing if it has become an instance of its own.
+    /// The commit point of a replica's upgrade. Does nothing if it has become an instance of its own.
     async fn declare_replica_upgraded(
         &self,
         assignment: &Assignment,

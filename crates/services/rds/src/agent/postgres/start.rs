@@ -22,7 +22,7 @@ impl Member {
         without: &BTreeSet<String>,
     ) -> Result<Engine, StepError> {
         let instance = assignment.instance();
-        // The digest tells what was asked for: what is left out of it is not asked for again.
+        // The digest covers the requested parameters, so that omitted ones are not retried.
         let digest = assignment.wanted()?.digest();
         let mut wanted = assignment.wanted_without(without)?;
         wanted.fit_to_host(host_memory_bytes(), assignment.group.as_ref());
@@ -30,7 +30,8 @@ impl Member {
         if !leads {
             wanted.raise_to(&self.tools(assignment)?.controldata().await?.floors);
         } else if self.paths.may_have_prepared() {
-            // No server starts without room for them, and a restored instance has the default parameter group.
+            // A server does not start if `max_prepared_transactions` is too low for its prepared transactions, and a restored
+            // instance has the default parameter group.
             let mut floors = self.tools(assignment)?.controldata().await?.floors;
             floors.retain(|name, floor| name == "max_prepared_transactions" && *floor > 0);
             wanted.raise_to(&floors);

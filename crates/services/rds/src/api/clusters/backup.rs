@@ -40,7 +40,7 @@ impl Backups {
         restorable_to(cluster, backup, &self.snapshots, now)
     }
 
-    /// The source of a cluster's restore to a moment, and the snapshot that is its base.
+    /// The source of a cluster's restore to a point in time, and the snapshot that is its base.
     pub(super) fn source(
         &self,
         cluster: &Stored<Cluster>,

@@ -21,7 +21,7 @@ pub(crate) struct Engines {
     /// The zones in which each version of an engine can run. Those of MySQL come after those that MariaDB stands in with.
     versions: BTreeMap<VersionKey, (String, BTreeSet<ZoneName>)>,
     zones_reported: BTreeSet<ZoneName>,
-    /// Why users cannot come in with tokens, by the program's version.
+    /// Why users cannot log in with IAM tokens, by the program's version.
     without_tokens: BTreeMap<String, String>,
     takes_nearest: bool,
 }
@@ -67,7 +67,7 @@ impl Engines {
             .map(|(_, (version, _))| version.as_str())
     }
 
-    /// Why users of an engine of this version cannot come in with tokens; none where they can, on each host that has it.
+    /// Why users of an engine of this version cannot log in with IAM tokens; none where they can, on each host that has it.
     pub(crate) fn without_tokens(&self, engine_version: &str) -> Option<&str> {
         let version = program_version(engine_version);
         self.without_tokens.get(version).map(String::as_str)
@@ -95,7 +95,7 @@ impl Engines {
         versions
     }
 
-    /// Those of clusters.
+    /// The parameter group families of clusters, each with its newest version.
     pub(crate) fn cluster_families(&self) -> Vec<(String, &str)> {
         let engines = ApiEngine::ALL.into_iter();
         let clusters = engines.filter(|e| e.is_clusters() || e.has_multi_az_clusters());

@@ -7,7 +7,7 @@ use crate::api::instance::lifecycle::write;
 use crate::api::{Context, RdsError, Reply, Result, refused, snapshot};
 use crate::model::{Desired, Instance, InstanceBackup, KeyLock, Retained, Status};
 
-/// `DeleteDBInstance`. One that is to leave a snapshot goes once that is taken.
+/// `DeleteDBInstance`. An instance with a final snapshot is deleted once that is taken.
 pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     const SNAPSHOT: &str = "FinalDBSnapshotIdentifier";
     let params = &context.params;
@@ -26,7 +26,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
             let (id, _, txn) =
                 snapshot::intent(context, &stored, (SNAPSHOT, snapshot), &[]).await?;
             instance.final_snapshot = Some(id);
-            // Its engine takes it.
+            // The engine must run to take the final snapshot.
             instance.desired = Desired::Running;
             txn
         } else {

@@ -290,7 +290,7 @@ pub(crate) fn id_of_kind(context: &Context<'_>, prefix: &str, name: &str) -> Str
         .to_ascii_lowercase()
 }
 
-/// Says that another writer came first, so that the attempt is made again.
+/// A write conflict error, which makes the attempt retry.
 pub(crate) fn conflict<R: Record>(id: &str) -> RdsError {
     RdsError::Catalog(CatalogError::Conflict {
         key: key_of::<R>(id),

@@ -59,7 +59,7 @@ pub(crate) async fn stop(context: &Context<'_>) -> Reply {
         let txn = if let Some(snapshot) = asked {
             let (id, _, txn) =
                 snapshot::intent(context, &stored, (SNAPSHOT, snapshot), &[]).await?;
-            // Its engine takes it, and stops then.
+            // The engine takes the snapshot, and then stops.
             instance.final_snapshot = Some(id);
             txn
         } else {

@@ -66,7 +66,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// The members of the request that can be checked without the instance.
+/// The request parameters that can be checked without the instance.
 fn asked(context: &Context<'_>) -> Result<ModifyRequest> {
     let params = &context.params;
     let new_id =

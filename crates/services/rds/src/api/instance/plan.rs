@@ -11,14 +11,14 @@ use crate::api::{Result, refused};
 use crate::decide::storage::growth_min;
 use crate::model::{Instance, PasswordVerifier, PendingChanges, Settings};
 
-/// A request's changes beyond its plain members, checked as far as it can be without the instance.
+/// A request's changes beyond its plain parameters, checked as far as it can be without the instance.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ModifyRequest {
     pub(super) apply_immediately: bool,
     pub(super) allocated_storage_gib: Option<u32>,
     pub(super) storage_type: Option<String>,
     pub(super) iops: Option<u32>,
-    /// Whether it has `BackupRetentionPeriod`, which the table of members has put into the settings.
+    /// Whether it has `BackupRetentionPeriod`, which the table of request parameters has put into the settings.
     pub(super) names_retention: bool,
     pub(super) names_certificate: bool,
     pub(super) names_throughput: bool,
@@ -212,7 +212,7 @@ fn set<T: Clone>(setting: &mut T, asked: Option<&T>) {
     }
 }
 
-/// Lets a change wait. Asking for what is in force takes a waiting change back.
+/// Makes a change pending. Requesting the current value cancels a pending change.
 fn wait<T: Clone + PartialEq>(pending: &mut Option<T>, asked: Option<&T>, in_force: &T) {
     if let Some(asked) = asked {
         *pending = Some(asked.clone()).filter(|asked| asked != in_force);

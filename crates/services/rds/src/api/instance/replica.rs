@@ -20,7 +20,7 @@ use crate::regions::{arn_in, for_this_region};
 const SOURCE: &str = "SourceDBInstanceIdentifier";
 /// How many replicas one source may have.
 const REPLICAS_MAX: usize = 15;
-/// How many replicas may stand in one line under a source that is none.
+/// The maximum depth of a chain of cascading replicas.
 const DEPTH_MAX: usize = 3;
 
 /// `CreateDBInstanceReadReplica`.
@@ -159,7 +159,7 @@ pub(crate) async fn derived_settings(context: &Context<'_>, source: &Settings) -
     let params = &context.params;
     let mut settings = Settings {
         master_secret: None,
-        // Of the members that no table sets, only the key is inherited.
+        // Of the request parameters that no table sets, only the key is inherited.
         recorded: Recorded {
             key: source.recorded.key.clone(),
             others: source.recorded.others.clone(),

@@ -1,11 +1,11 @@
-//! `EnableIAMDatabaseAuthentication`: whether users may come in with tokens.
+//! `EnableIAMDatabaseAuthentication`: whether users may log in with IAM tokens.
 
 use crate::api::engines::Engines;
 use crate::api::{Context, Result, refused};
 
 const NAME: &str = "EnableIAMDatabaseAuthentication";
 
-/// Refuses to switch them on for an engine version if a host that could run it cannot check tokens.
+/// Refuses to enable IAM authentication for an engine version if a host that could run it cannot check tokens.
 pub(crate) async fn check(context: &Context<'_>, engine_version: &str) -> Result<()> {
     if context.params.boolean(NAME)? != Some(true) {
         return Ok(());

@@ -137,7 +137,7 @@ pub(super) async fn check_major(
     }
 }
 
-/// Checks that the instance is the one of its line whose turn it is.
+/// Checks that the instance is the next to be upgraded in its replication chain.
 fn check_line(fleet: &Fleet, stored: &Stored<Instance>, to: &str) -> Result<()> {
     let id = &stored.id;
     let replicates_pages = stored.record.program().traits().replicates_pages;

@@ -1,4 +1,4 @@
-//! The members of requests about DB clusters and about the instances of Aurora's clusters.
+//! The parameters of requests about DB clusters and about the instances of Aurora's clusters.
 
 use quorate_wire::members::{
     Row, Table, acted, checked, flag, moot, number, only, recorded, refused, text, words,

@@ -1,4 +1,5 @@
-//! Which field of a record holds which member. A recorded member needs no line here: it is kept among the record's others.
+//! Which field of a record holds which request parameter. A parameter that is only stored needs no line here: it is kept among
+//! the record's others.
 
 use quorate_wire::holder;
 

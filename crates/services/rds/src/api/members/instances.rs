@@ -1,4 +1,4 @@
-//! The members of requests about DB instances.
+//! The parameters of requests about DB instances.
 
 use quorate_wire::members::{
     Row, Table, acted, flag, moot, number, only, recorded, refused, text, words,
@@ -41,7 +41,7 @@ pub(super) const ROWS: &[Row] = &[
     refused("DedicatedLogVolume", SETS, "the log is on the node's disk, so leave it out").shown(),
     recorded("DetachFromDBCapacityReservation", "Z"),
     refused("DisableDomain DomainDnsIps DomainFqdn", SETS, "directories are not offered, so use passwords or IAM authentication"),
-    // They qualify members that are refused, or ask for the only state that there is.
+    // They qualify parameters that are refused, or ask for the only state that there is.
     moot("DomainAuthSecretArn DomainOu ResumeFullAutomationModeMinutes UseDefaultProcessorFeatures", SETS),
     refused("EnableCustomerOwnedIp", SETS, "Outposts are not offered, so leave it out").shown_as("CustomerOwnedIpEnabled"),
     acted("ForceFailover", "B"),

@@ -1,4 +1,4 @@
-//! The members of RDS's requests: a table for each kind of resource. `quorate_wire::members` explains the rows.
+//! The parameters of RDS's requests: a table for each kind of resource. `quorate_wire::members` explains the rows.
 
 mod clusters;
 mod fields;

@@ -1,4 +1,4 @@
-//! The members of requests about everything but DB instances and DB clusters.
+//! The parameters of requests about everything but DB instances and DB clusters.
 
 use quorate_wire::members::{Table, acted, moot, only, recorded, refused};
 

@@ -11,7 +11,7 @@ use crate::offerings::find_class;
 
 /// The actions that create or modify a resource.
 pub(super) const SETS: &str = "CMRSP";
-/// The members of every action that lists something.
+/// The request parameters of every action that lists something.
 pub(super) const PAGE: &str = "Filters Marker MaxRecords";
 pub(super) const MONITORING_INTERVALS: &[&str] = &["0", "1", "5", "10", "15", "30", "60"];
 pub(super) const INSIGHTS_MODES: &[&str] = &["standard", "advanced"];

@@ -13,13 +13,13 @@ pub(crate) trait GroupKind: Record {
     const ELEMENT: &'static str;
     /// The element of a list of them.
     const LIST: &'static str;
-    /// The member that names one, in requests and answers.
+    /// The field that names one, in requests and answers.
     const NAME: &'static str;
     /// The field with its ARN.
     const ARN: &'static str;
     /// As in ARNs.
     const IN_ARN: &'static str;
-    /// Behind `parameter group family`.
+    /// The text that follows `parameter group family` in messages.
     const OF: &'static str;
     /// As in `Default WORDS for postgres15`.
     const WORDS: &'static str;

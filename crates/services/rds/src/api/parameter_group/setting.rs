@@ -8,7 +8,7 @@ use crate::api::{Result, invalid};
 use crate::model::{Ignored, ParameterSpec};
 use crate::offerings::{PRELOAD_LIBRARIES, Rule, is_aws_name, major_of};
 
-/// Quorate keeps so many for its own followers.
+/// The number of replication connections that Quorate reserves for its own followers.
 const REPLICATION_LINKS_MIN: u32 = 25;
 /// The variables of a session that `init_connect` may set. Followers run it too, and have no privileges for more.
 const SESSION_VARIABLES: [&str; 9] = [

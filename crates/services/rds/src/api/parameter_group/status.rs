@@ -1,4 +1,4 @@
-//! `ParameterApplyStatus`: `in-sync` only while the engine runs with what its groups ask for at this moment.
+//! `ParameterApplyStatus`: `in-sync` only while the engine runs with its groups' current settings.
 
 use quorate_control::Record;
 
@@ -9,7 +9,7 @@ use crate::clusters::parameters::merge_groups;
 use crate::model::{Instance, ParameterGroup, ParametersApplied, Status};
 use crate::parameters::WantedParameters;
 
-/// Of a DB instance, or of a Multi-AZ DB cluster.
+/// The parameter apply status of a DB instance, or of a Multi-AZ DB cluster.
 pub(crate) fn instance_status(context: &Context<'_>, instance: &Instance) -> &'static str {
     let name = &instance.settings.parameter_group;
     let group = match instance.cluster {
@@ -22,7 +22,7 @@ pub(crate) fn instance_status(context: &Context<'_>, instance: &Instance) -> &'s
     status(&instance.parameters_applied, wanted, instance.status)
 }
 
-/// Of a DB instance of an Aurora cluster.
+/// The parameter apply status of a DB instance of an Aurora cluster.
 pub(crate) fn member_status(
     context: &Context<'_>,
     cluster: &Cluster,

@@ -1,4 +1,4 @@
-//! From a request and its rule to its needs.
+//! Derives the permissions that a request needs from its action's rule.
 
 use quorate_base::Arn;
 use quorate_kms::Via;
@@ -211,7 +211,7 @@ impl Gathered<'_> {
         Ok(())
     }
 
-    /// Members for which releases asked no permission. A Deny on their resources holds all the same.
+    /// Request parameters for which earlier releases required no permission. A Deny on their resources holds all the same.
     async fn add_deny_only(&mut self) -> Result<()> {
         let params = &self.context.params;
         let first = self.own.len();

@@ -1,4 +1,4 @@
-//! The members that name each action's resources.
+//! The request parameters that name each action's resources.
 
 use quorate_wire::access::keys::{KeyPrefix, rds};
 use quorate_wire::query_rules::Rule;
@@ -89,7 +89,7 @@ impl Kind {
     }
 }
 
-/// How an action uses the resource in one member. An ARN there brings its own kind.
+/// How an action uses the resource in one request parameter. An ARN there brings its own kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Use {
     Plain(Kind),
@@ -107,7 +107,7 @@ pub(super) enum Use {
     Role,
 }
 
-/// Multi-AZ DB clusters use the handlers of instances. Those would read these members in place of the authorized ones.
+/// Multi-AZ DB clusters use the handlers of instances. Those would read these request parameters in place of the authorized ones.
 pub(super) const OF_INSTANCES: &[&str] = &[
     m::DBInstanceIdentifier,
     m::NewDBInstanceIdentifier,

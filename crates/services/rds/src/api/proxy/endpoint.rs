@@ -132,7 +132,7 @@ async fn check_name_is_free(context: &Context<'_>, name: &str) -> Result<()> {
     })
 }
 
-/// The members that a proxy has of its default endpoint.
+/// The response fields that a proxy shares with its default endpoint.
 pub(super) fn common_members(
     context: &Context<'_>,
     element: Element,

@@ -1,4 +1,4 @@
-//! Members that several actions on proxies have.
+//! Request parameters that several proxy actions share.
 
 use std::ops::RangeInclusive;
 

@@ -64,7 +64,7 @@ pub(crate) async fn deregister(context: &Context<'_>) -> Reply {
         }
         proxy.group.database = None;
         store::write(context, Some(&stored), Some((&stored.id, &proxy))).await?;
-        // SDKs require the result element, which is left out when it is empty. They ignore this member.
+        // SDKs require the result element, which is left out when it is empty. They ignore this element.
         Ok(vec![Element::new("DBProxyTargets")])
     })
     .await

@@ -1,4 +1,4 @@
-//! `CopyDBSnapshot`. What is in the archive never changes, so a copy within a region has that of its source.
+//! `CopyDBSnapshot`. Archived objects are immutable, so a copy within a region shares those of its source.
 
 use std::collections::BTreeSet;
 

@@ -50,7 +50,7 @@ pub(crate) async fn intent(
             stored.id
         )));
     }
-    // Tags of the request stand alone.
+    // The request's tags replace the instance's.
     let own_tags = if instance.settings.copy_tags_to_snapshot && tags.is_empty() {
         &instance.tags
     } else {

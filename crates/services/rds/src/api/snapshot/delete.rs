@@ -7,7 +7,7 @@ use crate::api::snapshot::{read, shape};
 use crate::api::{Context, RdsError, Reply};
 use crate::model::{Snapshot, SnapshotStatus};
 
-/// `DeleteDBSnapshot`. What it has in the archive, and its record, go soon afterwards.
+/// `DeleteDBSnapshot`. Its archived objects and its record are removed soon afterwards.
 pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     let name = context.params.required("DBSnapshotIdentifier")?;
     retry(|| async {

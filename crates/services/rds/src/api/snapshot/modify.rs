@@ -1,4 +1,4 @@
-//! `ModifyDBSnapshot`. What is in the archive never changes, so each restore upgrades the data.
+//! `ModifyDBSnapshot`. Archived objects are immutable, so each restore upgrades the data.
 
 use quorate_control::{Txn, retry};
 

@@ -1,4 +1,4 @@
-//! `RestoreDBInstanceToPointInTime`: a snapshot of before the moment, and the log from there on.
+//! `RestoreDBInstanceToPointInTime`: a snapshot from before the restore time, and the log from there on.
 
 use quorate_control::{Stored, Txn, retry};
 

@@ -1,4 +1,4 @@
-//! What modifications change at once, and what waits.
+//! Which modifications apply at once, and which become pending.
 
 use super::world::{CREATE, World};
 use crate::model::Status;

@@ -1,4 +1,4 @@
-//! Options that have no effect: what files ask is shown again, so that nothing is planned afterwards.
+//! Options without effect are echoed back, so that tools such as Terraform plan no further change.
 
 use super::world::{CREATE, World};
 

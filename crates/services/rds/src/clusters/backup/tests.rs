@@ -1,4 +1,4 @@
-//! Who archives a cluster's log, by tables.
+//! Table-driven tests of the choice of a cluster's log archiver.
 
 use super::*;
 use crate::clusters::fixture::{NOW, node};

@@ -14,7 +14,7 @@ use crate::clusters::model::{Attempt, ClusterRestore, ClusterTrials};
 /// are gone.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterBackup {
-    /// Who archives the log, or did last.
+    /// The current or last archiving attempt.
     pub archiver: Option<Attempt>,
     /// Stretches of the log, oldest first. Between two of them something is missing.
     pub chains: Vec<LogChain>,
@@ -31,9 +31,9 @@ pub struct ClusterBackup {
 /// The backup of a lost volume. It stands apart from the chains, because the new volume counts its LSNs anew.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FormerBackup {
-    /// The moment that the cluster came back at.
+    /// The point in time to which the cluster was recovered.
     pub at: UnixMillis,
-    /// The restore to that moment.
+    /// The restore to that point in time.
     pub restore: ClusterRestore,
     /// The folders of its log.
     pub folders: BTreeSet<String>,
@@ -46,7 +46,7 @@ pub type LogChain = quorate_backup::LogChain<Lsn>;
 pub type LogRun = quorate_backup::LogRun<Lsn>;
 
 impl ClusterBackup {
-    /// Below which the objects of a cluster's automated backups lie.
+    /// The archive folder of a cluster's automated backups.
     #[must_use]
     pub fn folder(resource_id: &str) -> String {
         format!("rds/cluster-backup/{resource_id}")

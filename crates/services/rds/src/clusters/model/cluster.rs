@@ -25,8 +25,8 @@ use crate::clusters::model::{
 use crate::model::Access;
 use crate::model::{Desired, KeyLock, Status, Tag};
 
-/// What a restored engine's master password counts as until its writer has given it the one of the record: that of the
-/// source may be another one, when it was changed at that moment.
+/// A placeholder for a restored engine's master password, until its writer applies the record's. The source's password may
+/// differ, if it was being changed at the time.
 pub const CREDENTIALS_OF_SOURCE: &str = "of the source";
 
 /// A DB cluster. Id in the catalog: the DB cluster identifier, in lower case.
@@ -39,11 +39,11 @@ pub struct Cluster {
     pub resource_id: String,
     /// When CreateDBCluster was answered.
     pub created_at: UnixMillis,
-    /// What is in force.
+    /// The settings in effect.
     pub settings: ClusterSettings,
-    /// What was accepted and waits for the controller.
+    /// Accepted changes that wait for the controller.
     pub pending: PendingClusterChanges,
-    /// What the user last ordered that is not a setting, until it is carried out.
+    /// The user's last one-off order, until it is carried out.
     pub order: Option<ClusterOrder>,
     /// Whether engines should run, be stopped, or be gone.
     pub desired: Desired,
@@ -78,7 +78,7 @@ pub struct Cluster {
     /// The cluster that this one replicates; none where it stands alone.
     #[serde(default)]
     pub replicates: Option<ReplicationSource>,
-    /// What the volume is filled from first; none once it is, or where a cluster begins with nothing. No writer is chosen
+    /// The restore that first fills the volume; none once it is done, or if the cluster starts empty. No writer is chosen
     /// meanwhile.
     #[serde(default)]
     pub restore: Option<ClusterRestore>,
@@ -87,7 +87,7 @@ pub struct Cluster {
     pub instance_snapshot: Option<String>,
     /// Fingerprint of the master verifier that the engine was last given (`PasswordVerifier::fingerprint`).
     pub credentials_applied: Option<String>,
-    /// When the writer last logged a statement that gives each server other values. Readers from before need a newer view.
+    /// When the writer last logged a nondeterministic statement. Readers from before need a newer view.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unrepeatable_at: Option<UnixMillis>,
     /// Upgrades to other major versions.
@@ -122,7 +122,7 @@ pub struct ClusterEndpoints {
     pub custom: BTreeMap<String, CustomEndpoint>,
 }
 
-/// What a user ordered once.
+/// A one-off operation that a user ordered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClusterOrder {
     /// `FailoverDBCluster`.
@@ -283,7 +283,7 @@ impl Cluster {
         self.credentials_applied.as_deref() == Some(CREDENTIALS_OF_SOURCE)
     }
 
-    /// What the cluster's detail says of this member.
+    /// The cluster's status detail about this member.
     #[must_use]
     pub fn detail_of(&self, member: &str) -> Option<&str> {
         let detail = self.status_detail.as_deref()?;

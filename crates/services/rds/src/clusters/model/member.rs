@@ -37,14 +37,14 @@ pub struct ClusterMember {
     pub pending: PendingMemberChanges,
     /// Whether its engine should run (while the cluster's should) or be gone.
     pub desired: MemberDesired,
-    /// What the user last ordered that is not a setting, until its agent has carried it out.
+    /// The user's last one-off order, until the member's agent has carried it out.
     pub order: Option<MemberOrder>,
     /// `DBInstanceStatus`.
     pub status: Status,
     /// Where it runs; none until the controller has placed it.
     pub node: Option<NodeId>,
-    /// How far it is. Set to `Building` by the controller when its node falls silent or the epoch changes; the agent
-    /// says `Running` again.
+    /// Its lifecycle state. Set to `Building` by the controller when its node falls silent or the epoch changes; the agent says
+    /// `Running` again.
     pub state: MemberState,
     /// Where its engine listens, chosen by its node.
     pub address: Option<SocketAddr>,
@@ -61,7 +61,7 @@ pub struct ClusterMember {
     pub tags: Vec<Tag>,
     /// How far the engine has taken its parameter groups in.
     pub parameters_applied: ParametersApplied,
-    /// What has no effect.
+    /// The settings that are only stored, and have no effect.
     #[serde(default)]
     pub recorded: Recorded,
     /// Set while a serverless member is paused or resumes.
@@ -100,10 +100,10 @@ pub enum MemberDesired {
     Deleted,
 }
 
-/// What a user, or the controller for a new class, ordered once.
+/// A one-off operation, ordered by a user or by the controller for a class change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberOrder {
-    /// The engine restarts with the parameters of the moment, over the same mount, at the same epoch.
+    /// The engine restarts with the current parameters, over the same mount, at the same epoch.
     Reboot,
 }
 

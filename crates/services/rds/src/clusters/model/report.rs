@@ -1,4 +1,4 @@
-//! What agents report of clusters with each renewal of their node's session. Not stored.
+//! The cluster reports that agents send with each renewal of their node's session. They are not persisted.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +8,7 @@ use quorate_volume::protocol::{GroupIndex, Lsn, MembershipEpoch, VolumeEpoch};
 /// How a report's detail begins when the volume takes no writes.
 pub const STORAGE_DETAIL: &str = "storage: ";
 
-/// The detail of a volume with such a group.
+/// The status detail of a volume with a protection group that lacks a write quorum.
 #[must_use]
 pub fn few_segments(group: GroupIndex) -> String {
     format!("{STORAGE_DETAIL}fewer than four segments of protection group {group} answer")
@@ -17,9 +17,9 @@ pub fn few_segments(group: GroupIndex) -> String {
 /// One member as its agent sees it. Key among the node's observations: `aurora/RESOURCE-ID` of the member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuroraMemberReport {
-    /// What mount and engine do.
+    /// The state of the mount and the engine.
     pub engine: AuroraEngineState,
-    /// The cluster's epoch at which they do.
+    /// The cluster's epoch at which they run.
     pub epoch: Epoch,
     /// For the writer: that mount or engine ended, and that this node does not open the volume at `epoch` again. The
     /// controller answers with another writer, or with the next epoch.
@@ -29,12 +29,12 @@ pub struct AuroraMemberReport {
     /// Whether it is serverless, and has had no connection for long enough to pause.
     #[serde(default)]
     pub is_idle: bool,
-    /// What is being done, or what is wrong, in a sentence. One of the writer that begins with [`STORAGE_DETAIL`] goes to
-    /// the cluster's detail: such a sentence must not change while what it tells stays.
+    /// A sentence about the current activity or fault. A writer's sentence that begins with [`STORAGE_DETAIL`] goes to the
+    /// cluster's detail: such a sentence must not change while the condition lasts.
     pub detail: Option<String>,
 }
 
-/// What a member's engine does.
+/// The state of a member's engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum AuroraEngineState {
@@ -50,12 +50,12 @@ pub enum AuroraEngineState {
     Writing,
 }
 
-/// What a node knows of a volume. Key among the node's observations: `aurora-volume/RESOURCE-ID` of the cluster.
+/// A node's report on a volume. Key among the node's observations: `aurora-volume/RESOURCE-ID` of the cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VolumeReport {
     /// The segments that lie on the node.
     pub segments: Vec<SegmentReport>,
-    /// What the writer knows, on the node that writes.
+    /// The writer's report, on the node that writes.
     pub writer: Option<WriterReport>,
 }
 
@@ -83,7 +83,7 @@ pub struct SegmentReport {
     pub repair: Option<Progress>,
 }
 
-/// How a segment is.
+/// A segment's health.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SegmentHealth {
@@ -106,7 +106,7 @@ pub struct Progress {
     pub total: u64,
 }
 
-/// What the writer knows of the volume.
+/// The writer's report on the volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriterReport {
     /// The epoch at which it writes.
@@ -124,11 +124,10 @@ pub struct WriterReport {
     /// Bytes that records carried since the volume was opened, each counted once.
     #[serde(default)]
     pub payload_bytes: u64,
-    /// The same, counted for each copy whose node took them.
+    /// The records' bytes, counted once for each copy whose node accepted them.
     #[serde(default)]
     pub sent_bytes: u64,
-    /// When all this was so, in milliseconds from the start of the writer's mount: what two reports differ in was done in
-    /// the time between them.
+    /// The report's time, in milliseconds since the writer's mount started. Two reports give a rate.
     #[serde(default)]
     pub at_ms: u64,
 }

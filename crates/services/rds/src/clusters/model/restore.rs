@@ -6,10 +6,10 @@ use quorate_base::UnixMillis;
 
 use crate::clusters::model::{Attempt, LogRun, SnapshotImage};
 
-/// What a cluster's volume is filled from before its first writer opens it. It is over when the volume has all of it.
+/// A restore that fills a cluster's volume before its first writer opens it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterRestore {
-    /// From where.
+    /// The source of the data.
     pub from: RestoreSource,
     /// Whether that holds an engine's files.
     pub holds_files: bool,
@@ -30,7 +30,7 @@ pub enum RestoreSource {
     Snapshot {
         /// Its identifier.
         id: String,
-        /// What it has in the archive.
+        /// The snapshot's image in the archive.
         image: Option<SnapshotImage>,
     },
     /// Another cluster's volume, as it is when the copy is made.
@@ -43,17 +43,17 @@ pub enum RestoreSource {
         #[serde(default)]
         shares_pages: bool,
     },
-    /// What the archive has of another cluster, which may be gone.
+    /// A point in time in the archived backups of another cluster, which may be deleted.
     Time {
         /// Its identifier, when it was asked for.
         id: String,
         /// Its `resource_id`.
         resource_id: String,
-        /// Up to when.
+        /// The restore's target time.
         to: UnixMillis,
         /// The automated snapshot that is the base.
         base: String,
-        /// What that has in the archive.
+        /// The base snapshot's image in the archive.
         image: SnapshotImage,
         /// The log from there on, or from before it.
         runs: Vec<LogRun>,

@@ -48,7 +48,7 @@ pub struct ClusterSettings {
     pub copy_tags_to_snapshot: bool,
     /// `DeletionProtection`.
     pub deletion_protection: bool,
-    /// `EnableIAMDatabaseAuthentication`: whether users come in with tokens.
+    /// `EnableIAMDatabaseAuthentication`: whether users can log in with IAM tokens.
     pub iam_authentication: bool,
     /// `VpcSecurityGroupIds`: recorded as asked.
     pub security_groups: Vec<String>,

@@ -32,7 +32,7 @@ pub struct ClusterSnapshot {
     pub settings: ClusterSettings,
     /// Whether the cluster's volume held an engine's files: else there is nothing to copy.
     pub holds_files: bool,
-    /// Whether it was taken by itself, as a base of continuous backup: it goes by the cluster's retention.
+    /// Whether it is an automated snapshot: a base of continuous backup, subject to the cluster's retention.
     #[serde(default)]
     pub automated: bool,
     /// Whether the cluster is deleted once this is taken.
@@ -56,7 +56,7 @@ pub struct ClusterSnapshot {
 /// Where a snapshot's pages are.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotImage {
-    /// Below which its objects lie in the archive; of the snapshot that was taken, not of its copies.
+    /// The archive folder of its objects. A copy has the folder of the original snapshot.
     pub folder: String,
     /// The name of the object that lists the others.
     pub manifest: String,
@@ -97,7 +97,7 @@ impl ClusterSnapshot {
         }
     }
 
-    /// Below which everything lies that attempts at taking it put into the archive.
+    /// The archive folder for the objects of all attempts at this snapshot.
     #[must_use]
     pub fn folder(&self) -> String {
         if self.automated {
@@ -113,7 +113,7 @@ impl ClusterSnapshot {
         kind(self.automated)
     }
 
-    /// How its events begin.
+    /// The first word of its event messages.
     #[must_use]
     pub fn word(&self) -> &'static str {
         word(self.automated)

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
 
-/// One attempt at it. The next attempt has the next number; an attempt that is over never goes on.
+/// One attempt at a transfer. The next attempt has the next number; an attempt that is over never goes on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
     /// From 1.
@@ -18,7 +18,7 @@ pub struct Attempt {
     pub reading_epoch: Option<Epoch>,
     /// The epoch at which the agent opens the volume that is filled, in a restore: handed out to this attempt alone.
     pub filling_epoch: Option<Epoch>,
-    /// The run of the agent that took it on. Another run, after a restart, does not go on with it.
+    /// The run of the agent that claimed it. Another run, after a restart, does not go on with it.
     pub run: Option<u64>,
     /// Why it failed, once it has.
     pub failure: Option<String>,
@@ -26,7 +26,7 @@ pub struct Attempt {
     pub percent: u8,
 }
 
-/// What names an attempt in an agent's run: the attempt itself may be overruled by a later one at any time.
+/// Identifies an attempt and the agent run that owns it. A later attempt may supersede it at any time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RunOf {
     /// The attempt.
@@ -36,7 +36,7 @@ pub struct RunOf {
 }
 
 impl Attempt {
-    /// Whether an agent is, or should be, at it.
+    /// Whether an agent is, or should be, running the attempt.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.failure.is_none()
@@ -58,7 +58,7 @@ impl Attempt {
         }
     }
 
-    /// The attempt once a run of an agent has taken it on, or has found that an earlier run had.
+    /// The attempt once a run of an agent has claimed it, or has found that an earlier run had.
     #[must_use]
     pub fn taken_on(&self, run: u64, now: UnixMillis) -> Attempt {
         match self.run {

@@ -18,7 +18,7 @@ pub struct ClusterUpgrade {
     pub is_of_restore: bool,
 }
 
-/// What upgrades to other major versions made of a volume's data, and the one that is under way.
+/// The state of a cluster's past and current major version upgrades.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterUpgrades {
     /// The one under way. The settings have the earlier version until the data is the later one's.

@@ -30,12 +30,12 @@ pub struct Volume {
     pub groups: Vec<Group>,
     /// How many groups there should be: 1 at creation, raised by the writer's agent, never lowered.
     pub wanted_groups: u32,
-    /// What its first segments are forked from; none where they began with nothing.
+    /// The source from which its first segments are forked; none if they started empty.
     #[serde(default)]
     pub origin: Option<VolumeOrigin>,
 }
 
-/// What the first segments of a volume share their pages with, each with a segment on the same node.
+/// The source of a clone. Each of the clone's first segments shares pages with a source segment on the same node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VolumeOrigin {
     /// The source's volume: the resource id of its cluster.
@@ -48,7 +48,7 @@ pub struct VolumeOrigin {
     pub groups: Vec<OriginGroup>,
 }
 
-/// What the first segments of a group are forked from.
+/// The source group from which a group's first segments are forked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OriginGroup {
     /// The source group's last record at or below the VDL.

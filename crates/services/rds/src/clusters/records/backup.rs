@@ -10,7 +10,7 @@ use crate::clusters::records::transfer::open_attempt;
 /// A file of a volume's log that was stored.
 pub type ArchivedFile = quorate_backup::ArchivedFile<Lsn>;
 
-/// A backup whose archiver was changed by the node that is at it. None when another one is, or nothing changes.
+/// A backup whose archiver was changed by the node that owns the attempt. None when another one does, or nothing changes.
 #[must_use]
 pub fn archiver_attempt(
     backup: &ClusterBackup,
@@ -24,7 +24,7 @@ pub fn archiver_attempt(
     })
 }
 
-/// A chain begins with this file. None when the run was overruled, or a chain goes on already.
+/// A chain begins with this file. None when the run was superseded, or a chain goes on already.
 #[must_use]
 pub fn log_begun(
     backup: &ClusterBackup,
@@ -35,7 +35,7 @@ pub fn log_begun(
     changed(backup, run, |chains| begin_chain(chains, file, now))
 }
 
-/// The next file of the chain that goes on. None when the run was overruled, or the file does not follow.
+/// The next file of the chain that goes on. None when the run was superseded, or the file does not follow.
 #[must_use]
 pub fn log_archived(
     backup: &ClusterBackup,
@@ -45,13 +45,13 @@ pub fn log_archived(
     changed(backup, run, |chains| add_file(chains, file))
 }
 
-/// Nothing was written before this moment that is not archived. None when the run was overruled.
+/// Records that all writes before this time are archived. None if the run was superseded.
 #[must_use]
 pub fn log_idle(backup: &ClusterBackup, run: RunOf, until: UnixMillis) -> Option<ClusterBackup> {
     changed(backup, run, |chains| stand_idle(chains, until))
 }
 
-/// The chain goes no further: what follows cannot be had any more. None when the run was overruled.
+/// Ends the chain, because the next part of the log is no longer available. None if the run was superseded.
 #[must_use]
 pub fn log_ended(backup: &ClusterBackup, run: RunOf, why: &str) -> Option<ClusterBackup> {
     changed(backup, run, |chains| end_chain(chains, why))

@@ -1,4 +1,4 @@
-//! What each change of a cluster does to its record and endpoints.
+//! Tests of each cluster transition's effect on the record and the endpoints.
 
 use std::collections::BTreeSet;
 

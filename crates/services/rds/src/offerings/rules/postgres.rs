@@ -70,7 +70,8 @@ pub const ACCEPTED_PASSWORDS: &str = "rds.accepted_password_auth_method";
 /// The parameter that keeps passwords to members of `rds_password`. The master user's module defines it.
 pub const RESTRICTED_PASSWORDS: &str = "rds.restrict_password_commands";
 
-/// Whose rights pg_partman's worker has. It runs SQL that it makes of tables that users write to.
+/// The parameter for the role whose privileges pg_partman's worker has. The worker runs SQL that it builds from tables that users
+/// write to.
 const PARTITIONS_ROLE: &str = "pg_partman_bgw.role";
 
 /// Whether a setting would have the administrator run what users write.

@@ -121,7 +121,7 @@ impl Agent {
         }
     }
 
-    /// One look, and its step. Unless `is_lucky`, a promotion fails and a new reader cannot follow the volume.
+    /// Polls once, and executes the step. Unless `is_lucky`, a promotion fails and a new reader cannot follow the volume.
     pub(super) async fn step(&mut self, region: &Region, storage: &mut Storage, is_lucky: bool) {
         if !self.is_placed_in(&self.view) {
             return self.end_all();

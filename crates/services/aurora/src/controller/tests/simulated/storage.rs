@@ -1,10 +1,10 @@
-//! The volume as its protocol promises it, and the checks on those who write it.
+//! A model of the volume's guarantees, with checks on its writers.
 
 use std::collections::BTreeMap;
 
 use quorate_base::Epoch;
 
-/// A broken promise.
+/// A violated guarantee.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Breach {
     OpenedTwice(Epoch),

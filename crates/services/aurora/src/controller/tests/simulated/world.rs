@@ -1,4 +1,4 @@
-//! One seed: a time with faults and orders, then a calm in which the cluster has to come right.
+//! Runs one seed: a period with faults and user requests, then a quiet period in which the cluster must recover.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

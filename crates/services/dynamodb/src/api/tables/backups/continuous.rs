@@ -1,4 +1,4 @@
-//! `UpdateContinuousBackups` and `DescribeContinuousBackups`, and the moments that a table can be brought back to.
+//! `UpdateContinuousBackups` and `DescribeContinuousBackups`, and a table's PITR window.
 
 use serde_json::{Value, json};
 
@@ -97,7 +97,7 @@ async fn switch(
         table.record.status,
     ) {
         (None, None, _) => Ok(()),
-        // This also lets a table go whose last backup cannot be made.
+        // This also unblocks the deletion of a table whose final backup cannot be made.
         (Some(backup), None, _) => Ok(close(catalog, &backup, BackupState::Deleting).await?),
         (_, Some(_), TableStatus::Deleting) => Err(source::no_table(name).into()),
         (_, Some(_), TableStatus::Creating) => {
@@ -123,7 +123,7 @@ async fn switch(
 pub(super) struct Recoverable {
     pub(super) table: TableRecord,
     pub(super) backup: Stored<Backup>,
-    /// Has all that was acknowledged so far. Who reads it waits until the archive has it.
+    /// A timestamp that covers all writes acknowledged so far. A reader waits until the archive reaches it.
     pub(super) present: UnixMillis,
 }
 
@@ -146,7 +146,7 @@ impl Recoverable {
         })
     }
 
-    /// The moment that was asked for, else the present. One outside the window is refused with `code`.
+    /// The requested point in time, or else the present. One outside the PITR window is refused with `code`.
     pub(super) fn moment(
         &self,
         asked: Option<UnixMillis>,

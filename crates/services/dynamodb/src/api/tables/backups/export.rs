@@ -95,7 +95,7 @@ fn read_times(fields: &Fields<'_>) -> Result<(Option<Increment>, Option<UnixMill
     }
 }
 
-/// The members that only exports have.
+/// The response fields that only exports have.
 pub(super) fn shown(
     id: &str,
     transfer: &Transfer,

@@ -15,7 +15,7 @@ use crate::api::tables::create::{asked_table, insert};
 use crate::api::tables::describe::{billing_mode, table_description};
 use crate::model::{Billing, BucketPlace, Filling, Import, TableRecord, Tally, Way};
 
-/// Of a `HeaderList`, which is kept in the catalog.
+/// The size limit of a `HeaderList`, which is kept in the catalog.
 const HEADER_BYTES_MAX: usize = 64 << 10;
 
 pub(in crate::api::tables) async fn import(
@@ -101,7 +101,7 @@ fn read_format(fields: &Fields<'_>) -> Result<Format, ApiError> {
     Ok(Format::Csv { delimiter, header })
 }
 
-/// The members that only imports have.
+/// The response fields that only imports have.
 pub(super) fn shown(
     context: &Context<'_>,
     place: &BucketPlace,

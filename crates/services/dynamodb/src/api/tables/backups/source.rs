@@ -38,7 +38,7 @@ pub(super) async fn require_archive(context: &Context<'_>) -> Result<(), ApiErro
     ))
 }
 
-/// Begins a backup, and gives it its moment before the caller can write again.
+/// Begins a backup, and fixes its point in time before the caller can write again.
 pub(super) async fn begin(
     context: &Context<'_>,
     table: &Stored<TableRecord>,

@@ -1,4 +1,4 @@
-//! What exports and imports have alike: their buckets, their tokens, how they are found and listed.
+//! Code shared by exports and imports: buckets, idempotency tokens, lookup and listing.
 
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -16,10 +16,10 @@ use crate::model::{BucketPlace, TableRecord, Transfer, Way};
 
 const PAGE_MAX: usize = 25;
 const TOKEN_LIFE_MS: u64 = 8 * 3_600_000;
-/// Of a prefix, a token and their likes.
+/// The length limit of prefixes, tokens and similar strings.
 pub(super) const TEXT_CHARS_MAX: usize = 1_024;
 
-/// AWS's words for one of the two ways.
+/// AWS's API names for either exports or imports.
 pub(in crate::api::tables) struct Words {
     name: &'static str,
     list: &'static str,
@@ -101,14 +101,14 @@ impl Words {
     }
 }
 
-/// What both kinds of request say.
+/// The request parameters that exports and imports share.
 pub(super) struct TransferRequest {
     token: Option<(String, String)>,
     place: BucketPlace,
 }
 
 impl TransferRequest {
-    /// `place` has the members about the bucket, with the prefix under the name `prefix`.
+    /// Reads the shared parameters. `place` has the bucket's fields, with the prefix under the name `prefix`.
     pub(super) fn read(
         body: &Bytes,
         fields: &Fields<'_>,

@@ -43,7 +43,7 @@ pub(in crate::api::tables) async fn update(
     Ok(changed.await?)
 }
 
-/// Holds another change of a table against its replicas, and has them follow.
+/// Validates another change of a table against its replicas, and propagates it to them.
 pub(in crate::api::tables) fn check_settings(
     record: &mut TableRecord,
     before: &TableRecord,
@@ -121,7 +121,7 @@ struct Change<'a> {
 }
 
 impl Change<'_> {
-    /// The table as it is to be.
+    /// The table's record after the change.
     fn apply(&self) -> Result<TableRecord, ApiError> {
         let is_strong = self.check_mode()?;
         let mut record = self.table.clone();
@@ -197,7 +197,7 @@ impl Change<'_> {
         let why = if request.is_strong.is_some_and(|asked| asked != is_strong) {
             "The MultiRegionConsistency of an existing global table cannot be changed"
         } else if is_strong {
-            // Three regions come in one call, and go in one.
+            // All three regions are added in one call, and removed in one.
             let fits = match group {
                 None => creates == 2 && witnesses < 2,
                 Some(group) => creates == 0 && [0, group.others().count()].contains(&deletes),
@@ -215,7 +215,7 @@ impl Change<'_> {
 
     fn act(&self, action: &Action, global: &mut Global) -> Result<(), ApiError> {
         let mut overrides = action.overrides.clone();
-        // AWS passes over indexes that are not there.
+        // AWS ignores indexes that do not exist.
         overrides
             .indexes
             .retain(|name, _| self.table.global_index(name).is_some());
@@ -284,7 +284,7 @@ impl Change<'_> {
         ))
     }
 
-    /// Asks partitions and other regions what the record does not say, so that nothing is left half made.
+    /// Checks preconditions with the partitions and other regions, so that a change is not left half done.
     async fn check_regions(&self) -> Result<(), ApiError> {
         if self.request.is_strong == Some(true)
             && !self

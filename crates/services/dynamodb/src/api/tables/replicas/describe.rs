@@ -1,4 +1,4 @@
-//! The members of `TableDescription` that tell of a global table.
+//! The fields of `TableDescription` that describe a global table.
 
 use serde_json::{Map, Value, json};
 

@@ -1,4 +1,4 @@
-//! What clients say about global tables, version 2019.11.21.
+//! The API of global tables, version 2019.11.21.
 
 mod change;
 mod describe;

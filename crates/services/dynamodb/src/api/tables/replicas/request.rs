@@ -1,4 +1,4 @@
-//! What `UpdateTable` says about replicas, held against itself.
+//! Parses the replica parameters of `UpdateTable`, and checks that they are consistent.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
-//! What table operations are asked for, as the request says it: read from the body, then held against AWS's model.
+//! The request parameters of table operations: parsed from the body, then validated against AWS's model.
 //!
-//! Nothing here knows what the members mean together; that is `rules`.
+//! Validation across parameters is in `rules`.
 
 mod index;
 mod keys;

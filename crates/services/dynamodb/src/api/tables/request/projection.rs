@@ -1,4 +1,4 @@
-//! What an index is asked to hold.
+//! An index's requested projection.
 
 use crate::api::constraints::{Fields, Place, Violations};
 use crate::api::error::ApiError;

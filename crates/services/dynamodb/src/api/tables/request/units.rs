@@ -11,11 +11,11 @@ pub(in crate::api::tables) struct Units {
 }
 
 impl Units {
-    /// The members of `OnDemandThroughput`.
+    /// The fields of `OnDemandThroughput`.
     pub(in crate::api::tables) const ON_DEMAND: (&str, &str) =
         ("MaxReadRequestUnits", "MaxWriteRequestUnits");
 
-    /// The members of `ProvisionedThroughput`.
+    /// The fields of `ProvisionedThroughput`.
     pub(in crate::api::tables) const PROVISIONED: (&str, &str) =
         ("ReadCapacityUnits", "WriteCapacityUnits");
 
@@ -53,7 +53,7 @@ impl Units {
         }))
     }
 
-    /// Holds provisioned throughput against the model; `at` is the place of the structure that it is a member of.
+    /// Validates provisioned throughput against the model; `at` is the path of the enclosing structure.
     pub(in crate::api::tables) fn check_provisioned(
         units: Option<Units>,
         at: Option<&Place<'_>>,
@@ -62,7 +62,7 @@ impl Units {
         const NAME: &str = "ProvisionedThroughput";
         let Some(units) = units else { return };
         let here = at.map_or(Place::of(NAME), |at| at.member(NAME));
-        // AWS tells of writes first.
+        // AWS reports write units first.
         for (name, value) in [
             ("WriteCapacityUnits", units.write),
             ("ReadCapacityUnits", units.read),

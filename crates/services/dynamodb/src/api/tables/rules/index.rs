@@ -17,7 +17,7 @@ const LOCAL_MAX: usize = 5;
 pub(in crate::api::tables) const GLOBAL_MAX: usize = 20;
 /// Attributes on one side of a global index's key.
 const SIDE_MAX: usize = 4;
-/// Attributes that all indexes of a table together are asked to hold by name.
+/// The most named attributes that all indexes of a table may project together.
 const PROJECTED_MAX: usize = 100;
 
 /// The indexes that a table is created with.
@@ -28,7 +28,7 @@ pub(in crate::api::tables) struct Indexes {
     pub(in crate::api::tables) last: IndexNumber,
 }
 
-/// The parts of a new table that its indexes are held against.
+/// The parts of a new table that its indexes are validated against.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::api::tables) struct Unfinished<'a> {
     pub(in crate::api::tables) attributes: &'a [AttributeDefinition],
@@ -107,7 +107,7 @@ pub(in crate::api::tables) fn one_global(
     })
 }
 
-/// The attributes that indexes hold by name are not too many.
+/// Checks the limit on the indexes' projected attributes.
 pub(in crate::api::tables) fn projected<'a>(
     projections: impl Iterator<Item = &'a Projection>,
 ) -> Result<(), ApiError> {
@@ -125,7 +125,7 @@ pub(in crate::api::tables) fn projected<'a>(
     Ok(())
 }
 
-/// Definitions and keys fit together. AWS looks at this before anything else about an index.
+/// Checks that attribute definitions and keys match. AWS checks this before anything else about an index.
 fn attributes_fit(
     table: Unfinished<'_>,
     local: Option<&[IndexRequest<'_>]>,
@@ -201,7 +201,7 @@ fn unique<'j>(names: &mut BTreeSet<&'j str>, request: &IndexRequest<'j>) -> Resu
     )))
 }
 
-/// What the index holds. AWS tells the names in order, whatever the order was.
+/// The index's projection. AWS returns the attribute names sorted.
 fn projection(request: &IndexRequest<'_>) -> Result<Projection, ApiError> {
     let nothing = ProjectionRequest {
         kind: None,

@@ -1,4 +1,4 @@
-//! What the members of a table operation mean together, in AWS's order and words.
+//! Validation across the parameters of table operations, in AWS's order and with its messages.
 //!
 //! Pure: a request's parts in, a record's parts or an error out.
 

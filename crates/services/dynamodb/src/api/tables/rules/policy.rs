@@ -6,7 +6,7 @@ use crate::api::error::ApiError;
 
 const POLICY_BYTES_MAX: usize = 20_480;
 
-/// A policy document: not too large, and one that can be judged.
+/// Validates a policy document: it must be within the size limit, and possible to evaluate.
 pub(in crate::api::tables) fn policy(text: &str) -> Result<String, ApiError> {
     if text.len() > POLICY_BYTES_MAX {
         return Err(ApiError::invalid(format_args!(

@@ -6,16 +6,16 @@ use crate::api::error::ApiError;
 use crate::api::tables::request::Units;
 use crate::model::{Billing, Throughput};
 
-/// What an account may provision for one table or index, as AWS's default quota; `DescribeLimits` tells it.
+/// AWS's default quota of provisioned units per table or index; `DescribeLimits` reports it.
 pub(crate) const TABLE_UNITS_MAX: i64 = 40_000;
 /// The largest number that AWS takes for units at all.
 const UNITS_MAX: i64 = 1_000_000_000_000;
-/// What a table on demand can take at once.
+/// An on-demand table's initial warm throughput for reads.
 pub(in crate::api::tables) const ON_DEMAND_WARM_READ: u64 = 12_000;
-/// What a table on demand can take at once.
+/// An on-demand table's initial warm throughput for writes.
 pub(in crate::api::tables) const ON_DEMAND_WARM_WRITE: u64 = 4_000;
 
-/// Whose throughput it is.
+/// The table or GSI that a throughput setting belongs to.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::api::tables) enum Owner<'a> {
     /// The table's.
@@ -203,7 +203,7 @@ fn warm_at_creation(
     Ok(())
 }
 
-/// Raises the warm throughput, which never sinks. `current` is what it is.
+/// Raises the warm throughput from `current`. It never decreases.
 pub(in crate::api::tables) fn warm(
     owner: Owner<'_>,
     units: Units,

@@ -25,7 +25,7 @@ const OPERATIONS: &[&str] = &[
     "UpdateContinuousBackups",
 ];
 
-/// Names that requests have, so that what is generated is looked at.
+/// Real parameter names, so that handlers read the generated fields.
 const NAMES: &[&str] = &[
     "TableName",
     "AttributeDefinitions",

@@ -1,4 +1,4 @@
-//! What `CreateTable` refuses, and in which words.
+//! `CreateTable`'s validation errors and their messages.
 
 use serde_json::{Value, json};
 

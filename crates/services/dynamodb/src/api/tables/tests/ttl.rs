@@ -1,4 +1,4 @@
-//! Expiry of items, as far as it is switched.
+//! Enabling and disabling TTL.
 
 use serde_json::{Value, json};
 

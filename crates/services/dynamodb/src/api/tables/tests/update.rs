@@ -1,4 +1,4 @@
-//! What `UpdateTable` changes, and what it refuses.
+//! `UpdateTable`'s effects and validation errors.
 
 use serde_json::{Value, json};
 
@@ -86,7 +86,7 @@ async fn throughput_is_changed_and_noted() {
             table["ProvisionedThroughput"]["NumberOfDecreasesToday"],
             count
         );
-        // Warm throughput never sinks.
+        // Warm throughput never decreases.
         assert_eq!(table["WarmThroughput"]["ReadUnitsPerSecond"], 10);
     }
     let (code, message) = world.refused("UpdateTable", change(5, 5)).await;

@@ -163,7 +163,7 @@ fn calls(catalog: &Catalog) -> PartitionCalls {
     PartitionCalls::new(caller, Arc::new(Routes::new(catalog.view().clone())))
 }
 
-/// A request for a table on demand with the key `a`, changed by `more`: a member that is null is taken away.
+/// A request for a table on demand with the key `a`, changed by `more`: a null field is removed.
 pub(super) fn simple(more: Value) -> Value {
     let mut body = json!({
         "TableName": "orders",
@@ -175,7 +175,7 @@ pub(super) fn simple(more: Value) -> Value {
     body
 }
 
-/// Puts the members of `more` into `body`.
+/// Puts the fields of `more` into `body`.
 pub(super) fn merge(body: &mut Value, more: Value) {
     for (name, value) in more.as_object().unwrap().clone() {
         if value.is_null() {

@@ -1,4 +1,4 @@
-//! What `UpdateTable` tells of a table whose change has only begun.
+//! `UpdateTable`'s response while the change is in progress.
 
 use crate::model::{Billing, TableRecord, Throughput};
 

@@ -111,7 +111,7 @@ fn release(throughput: &mut Throughput) {
     throughput.write = 0;
 }
 
-/// Warm throughput never sinks.
+/// Preserves the warm throughput, which never decreases.
 fn keep_warm(throughput: &mut Throughput) {
     throughput.warm_read = throughput.warm_read.max(Some(throughput.read));
     throughput.warm_write = throughput.warm_write.max(Some(throughput.write));

@@ -1,4 +1,4 @@
-//! Which changes go together. AWS makes one logical change a request; what it says was recorded from it.
+//! Which changes may be combined. AWS allows one logical change per request; the messages were recorded from AWS.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use crate::api::error::ApiError;
 use crate::api::tables::rules::{Owner, bounds};
 use crate::api::tables::update::request::Request;
 
-/// Holds the request against itself.
+/// Checks that the request's parameters are compatible.
 pub(super) fn check(request: &Request<'_>) -> Result<(), ApiError> {
     something(request)?;
     if request.indexes.as_ref().is_some_and(Vec::is_empty) {
@@ -22,7 +22,7 @@ pub(super) fn check(request: &Request<'_>) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// Whether each member that changes something is there; indexes only where there is one.
+/// Whether each modifying parameter is present. Index updates count only if there is at least one.
 fn present(request: &Request<'_>) -> [(&'static str, bool); 11] {
     [
         ("provisioned", request.provisioned.is_some()),
@@ -81,7 +81,7 @@ fn index_updates(request: &Request<'_>) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// What must be the only change, in the order in which AWS tells of it.
+/// Checks the changes that must be requested alone, in the order in which AWS reports them.
 fn alone(request: &Request<'_>) -> Result<(), ApiError> {
     let only = |what: &str, text: &str| {
         let mut there = present(request).into_iter().filter(|(_, there)| *there);

@@ -15,7 +15,7 @@ use crate::model::{
     AttributeDefinition, Billing, IndexFill, IndexNumber, IndexStatus, KeyElement, TableRecord,
 };
 
-/// The largest number of units that AWS looks at for an index.
+/// The largest number of units that AWS accepts for an index.
 const UNITS_MAX: i64 = 1_000_000_000_000;
 
 impl Change<'_> {
@@ -201,8 +201,7 @@ fn throughput_fits(
     }
 }
 
-/// Adds the definitions of a new key's attributes to the table. What the request defines beside them is not looked at,
-/// as with AWS.
+/// Adds the definitions of a new key's attributes to the table. The request's other definitions are ignored, as with AWS.
 fn define(
     keys: &[KeyElement],
     given: &[AttributeDefinition],

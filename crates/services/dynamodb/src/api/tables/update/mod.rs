@@ -1,8 +1,7 @@
 //! `UpdateTable`: one change of a table at a time.
 //!
-//! A request is held against itself first (`combination`), then against the table as it is: may it be changed at all,
-//! then billing and throughput, then indexes. All of it is pure; what comes out is the record as it is to be, which the
-//! controller moves on.
+//! A request is first checked for consistency (`combination`), then against the table: its state, billing and throughput, and
+//! indexes. All of it is pure. The result is the desired record, which the controller then acts on.
 
 mod answer;
 mod billing;
@@ -53,7 +52,7 @@ pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Val
     })
     .await?;
     if request.stream.is_some() {
-        // Partitions would see it by themselves a moment later, but the caller's next write must find the stream as it asked.
+        // Partitions would see the change shortly anyway, but the stream setting must be in effect for the caller's next write.
         context.region.calls.extents(name, &record, None).await?;
     }
     let table = table_description(context, name, &settled(context, name, record).await?);
@@ -69,7 +68,7 @@ struct Change<'a> {
 }
 
 impl Change<'_> {
-    /// The table as it is to be.
+    /// The table's record after the change.
     fn apply(&self, table: &TableRecord) -> Result<TableRecord, ApiError> {
         self.check_state(table)?;
         let mut record = table.clone();

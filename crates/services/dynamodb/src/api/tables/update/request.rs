@@ -1,4 +1,4 @@
-//! What the request says.
+//! Parsing of `UpdateTable` requests.
 
 use crate::api::constraints::{Fields, Place, Violations, check_table_name, required_table_name};
 use crate::api::error::ApiError;
@@ -73,7 +73,7 @@ impl<'j> IndexUpdate<'j> {
         actions.find_map(|action| action.name).unwrap_or_default()
     }
 
-    /// How many things are to be done at once.
+    /// The number of actions in this entry.
     pub(super) fn actions(&self) -> usize {
         let actions = [&self.update, &self.create, &self.delete];
         actions.into_iter().flatten().count()
@@ -103,7 +103,7 @@ impl<'j> Request<'j> {
         })
     }
 
-    /// Holds the request against AWS's model.
+    /// Validates the request against AWS's model.
     pub(super) fn check(&self) -> Result<(), ApiError> {
         required_table_name(self.table_name)?;
         let mut violations = Violations::new();
@@ -123,7 +123,7 @@ impl<'j> Request<'j> {
         violations.finish()
     }
 
-    /// What is to be done with indexes.
+    /// The requested GSI updates.
     pub(super) fn updates(&self) -> &[IndexUpdate<'j>] {
         self.indexes.as_deref().unwrap_or_default()
     }

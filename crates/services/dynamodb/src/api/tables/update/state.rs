@@ -5,7 +5,7 @@ use crate::api::tables::update::Change;
 use crate::model::{GlobalIndex, IndexStatus, TableRecord, TableStatus};
 
 impl Change<'_> {
-    /// Holds the request against what the table is busy with.
+    /// Checks the request against the table's changes in progress.
     pub(super) fn check_state(&self, table: &TableRecord) -> Result<(), ApiError> {
         let name = self.name;
         match table.status {
@@ -70,7 +70,7 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// An index is not changed while it comes, goes or changes.
+    /// Refuses to update an index that is being created, deleted or updated.
     fn updated_indexes_are_still(&self, table: &TableRecord) -> Result<(), ApiError> {
         let updates = self.request.updates().iter();
         let names = updates.filter_map(|u| u.update.as_ref()?.name);
@@ -89,7 +89,7 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// Throughput of the table is not changed while its indexes come and go.
+    /// Refuses to change the table's throughput while indexes are being created or deleted.
     fn indexes_are_still(&self, table: &TableRecord) -> Result<(), ApiError> {
         for (status, word) in [
             (IndexStatus::Creating, "created"),

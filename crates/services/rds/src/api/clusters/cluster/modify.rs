@@ -18,7 +18,7 @@ use crate::clusters::records::{self, writer_endpoint_id};
 use crate::model::PasswordVerifier;
 use crate::offerings::{Program, version_asked};
 
-/// The members of a request that can be checked without the cluster.
+/// The request parameters that can be checked without the cluster.
 #[derive(Clone, Default)]
 struct ModifyRequest {
     apply_now: bool,

@@ -71,7 +71,7 @@ fn require_version(params: &Params<'_>, version: &str) -> Result<()> {
     }
 }
 
-/// `RebootDBInstance` of a member: its engine restarts where it is.
+/// `RebootDBInstance` of a cluster member: its engine restarts in place.
 pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
     if context.params.flag("ForceFailover")? {
         return refused(

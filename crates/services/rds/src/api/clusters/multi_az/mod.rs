@@ -1,7 +1,7 @@
 //! Multi-AZ DB clusters, as clients say them: a writer and two readers of `postgres` or `mysql`, each in a zone of its own.
 //!
-//! Such a cluster is kept as an instance (`model::ClusterForm`). So what is asked of one is put in the words of requests about
-//! instances, and what is answered in those of clusters.
+//! Such a cluster is kept as an instance (`model::ClusterForm`). So its requests are translated into those for instances, and the
+//! responses back into those for clusters.
 
 mod members;
 mod request;

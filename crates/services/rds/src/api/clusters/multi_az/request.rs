@@ -15,7 +15,7 @@ use crate::api::{Context, RdsError, Reply, Result, instance, refused, snapshot};
 use crate::model::{Instance, Order, Snapshot, Status, id_of_cluster, told_of_cluster};
 use crate::offerings::ApiEngine;
 
-/// The names of members in requests for clusters, and their names in requests for instances.
+/// The names of parameters in requests for clusters, and their names in requests for instances.
 const WORDS: [(&str, &str); 10] = [
     ("DBClusterIdentifier", "DBInstanceIdentifier"),
     ("NewDBClusterIdentifier", "NewDBInstanceIdentifier"),
@@ -160,7 +160,7 @@ async fn check_new(context: &Context<'_>) -> Result<()> {
     check_free(context, &name.to_ascii_lowercase()).await
 }
 
-/// The request in the words of those about instances, with the members that they need in addition.
+/// The request translated into one for an instance, with the further parameters that those need.
 fn translated(action: &str, params: &Params<'_>) -> Form {
     let mut more = Vec::new();
     if action == "CreateDBCluster" || action.starts_with("Restore") {

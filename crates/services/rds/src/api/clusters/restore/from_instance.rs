@@ -40,7 +40,7 @@ pub(super) async fn restore(context: &Context<'_>, id: &str, tags: Vec<Tag>, arn
         if now.record.resource_id != stored.record.resource_id {
             return Err(RdsError::SnapshotNotFound(arn.to_owned()));
         }
-        // Written again, so that a deletion at the same moment finds the cluster.
+        // Rewrite the snapshot's record, so that a concurrent deletion conflicts and finds the cluster.
         Ok(Txn::new().replace(&now, &now.record))
     })
     .await
@@ -88,7 +88,7 @@ pub(super) async fn create_replica(
                 UnixMillis::now(),
             )
         };
-        // Written again, which wakes its agent and makes a deletion at the same moment find the replica.
+        // Rewrite the source's record. That wakes its agent, and makes a concurrent deletion find the replica.
         Ok(Txn::new()
             .replace(&now, &now.record)
             .insert(&seed_id, &seed))

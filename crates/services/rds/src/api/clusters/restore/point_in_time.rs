@@ -35,7 +35,7 @@ pub(crate) async fn restore_to_point_in_time(context: &Context<'_>) -> Reply {
             let restore = of_volume(context, &stored, shares_pages).await?;
             let mut cluster = settings::filled(context, settings, tags, restore)?;
             cluster.clone_group = shares_pages.then(|| stored.record.group_of_clones());
-            // A deletion of the source at the same moment waits for the copy: it may not be on its way already.
+            // A concurrent deletion of the source waits for the copy, but must not have begun already.
             let held = || async {
                 let now = same(context, &stored).await?;
                 Ok(if shares_pages {
@@ -63,7 +63,7 @@ pub(crate) async fn restore_to_point_in_time(context: &Context<'_>) -> Reply {
     }
 }
 
-/// The source's settings, with the version that its data had at the moment.
+/// The source's settings, with the version that its data had at the restore time.
 async fn source_settings(
     context: &Context<'_>,
     stored: &Stored<Cluster>,
@@ -125,7 +125,7 @@ pub(crate) async fn of_volume(
     })
 }
 
-/// The restore of what the archive has of a moment.
+/// A point-in-time restore from the archive.
 async fn of_archive(
     context: &Context<'_>,
     stored: &Stored<Cluster>,
@@ -155,7 +155,7 @@ async fn same(context: &Context<'_>, stored: &Stored<Cluster>) -> Result<Stored<
     Ok(now)
 }
 
-/// The moment that is asked for; none is the latest one.
+/// The requested restore time; none means the latest.
 fn point(context: &Context<'_>) -> Result<Option<UnixMillis>> {
     let params = &context.params;
     if let Some(kind) = params.text("RestoreType")

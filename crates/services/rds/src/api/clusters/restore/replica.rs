@@ -23,7 +23,7 @@ use crate::model::{Contact, Follower, Instance, Tag};
 use crate::offerings::PasswordVerifier;
 use crate::regions::Wanted;
 
-/// The members that a replica inherits from its source.
+/// The request parameters that a replica inherits from its source.
 const OF_SOURCE: [&str; 3] = ["DatabaseName", "MasterUsername", "MasterUserPassword"];
 
 /// `CreateDBCluster` with a `ReplicationSourceIdentifier`. The new cluster begins as a clone of its source.
@@ -60,7 +60,7 @@ pub(crate) async fn create_replica(context: &Context<'_>, source: &str) -> Reply
         }),
         ..settings::filled(context, settings, tags, restore)?
     };
-    // Written again: who deletes the source at the same moment reads again and finds its replica.
+    // Rewrite the source's record, so that a concurrent deletion conflicts, rereads and finds the replica.
     let held = || async {
         let now = find_source(context, source).await?;
         if now.record.resource_id != stored.record.resource_id {

@@ -52,7 +52,7 @@ pub(crate) async fn intent(
         )));
     }
     let id = free_id(context, parameter, name).await?;
-    // Tags of the request stand alone.
+    // The request's tags replace the cluster's.
     let own_tags = if cluster.settings.copy_tags_to_snapshot && tags.is_empty() {
         &cluster.tags
     } else {
