@@ -140,7 +140,7 @@ def test_a_failing_receiver_of_logs_holds_up_nobody_and_the_dropped_text_is_coun
         watch.reaches("Dropped", 0)
         hook.takes = lambda _sender: False
         shop.ask(
-            "do $$ begin for n in 1..1000 loop raise log '%', repeat('x', 100000); end loop; raise log 'last'; end $$"
+            "do $$ begin for n in 1..1400 loop raise log '%', repeat('x', 100000); end loop; raise log 'last'; end $$"
         )
         watch.reaches("FailedAttempts", 1)
 
@@ -148,9 +148,9 @@ def test_a_failing_receiver_of_logs_holds_up_nobody_and_the_dropped_text_is_coun
             files = Rds(region).api.describe_db_log_files(DBInstanceIdentifier="shop")["DescribeDBLogFiles"]
             return sum(it["Size"] for it in files)
 
-        until(lambda: kept_bytes() < 70e6, 120, "the log is trimmed", pause=1)
+        until(lambda: kept_bytes() < 100e6, 120, "the log is trimmed", pause=1)
         hook.takes = lambda _sender: True
         until(lambda: "LOG:  last" in str(hook.messages[-3:]), 200, "the end arrives", pause=1)
         delivered = sum(len(event["message"]) for it in hook.messages for event in it["logEvents"])
-        assert delivered + sum(watch.values("Dropped", "Sum")) == pytest.approx(100e6, rel=0.02)
+        assert delivered + sum(watch.values("Dropped", "Sum")) == pytest.approx(140e6, rel=0.02)
         region.close()

@@ -148,9 +148,12 @@ def test_kinesis_gets_the_changes_of_a_table_without_a_stream(region):
         ]
 
     eventually(events, [("INSERT", "a"), ("MODIFY", "b")], "the records")
-    watch = Watch(region, "AWS/DynamoDB", TableName="sent", DelegatedOperation="PutRecords")
+    # The stored name has the key's prefix.
+    listing = client(region, "cloudwatch").list_metrics
+    (metric,) = until(lambda: listing(MetricName="ThrottledPutRecordCount")["Metrics"], 60, "it has metrics", pause=0.5)
+    watch = Watch(region, "AWS/DynamoDB", **{it["Name"]: it["Value"] for it in metric["Dimensions"]})
     watch.since -= 120
-    watch.reaches("AgeOfOldestUnreplicatedRecord", 0, 60_000, within=90)
+    watch.reaches("AgeOfOldestUnreplicatedRecord", 0, 60_000)
     watch.sums_to("ConsumedChangeDataCaptureUnits", 2)
     watch.reaches("ThrottledPutRecordCount", 0)
     assert "LatestStreamArn" not in api.describe_table(TableName="sent")["Table"]
