@@ -11,6 +11,7 @@ from botocore import xform_name
 from harness.aws import client, error_of
 from harness.dynamodb import dynamodb, eventually, items_of, make_table, put
 from harness.models import model
+from harness.poll import until
 from harness.stacks import WITH_TOOLS, Stack, body, failing, get, resource, table
 from harness.watch import Watch
 from permissions.operations import offered
