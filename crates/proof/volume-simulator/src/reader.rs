@@ -214,7 +214,7 @@ fn ask_all(view: u64, memberships: &BTreeMap<GroupIndex, Membership>, stage: &mu
                 group: *group,
                 copy,
             };
-            stage.send(to, Body::ReaderPoll { to, view });
+            stage.send(to, Body::Poll { to, view });
         }
     }
 }

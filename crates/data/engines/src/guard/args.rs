@@ -198,7 +198,7 @@ mod tests {
                 }),
             }),
             sandbox: Some(Sandbox {
-                means: crate::Mechanisms {
+                mechanisms: crate::Mechanisms {
                     landlock: 6,
                     ..Default::default()
                 },

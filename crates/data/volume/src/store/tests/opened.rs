@@ -10,7 +10,7 @@ pub(crate) fn opened(file: &[u8]) -> Vec<u8> {
         |at, back| Some(u32::from_le_bytes(before(at, back, 4)?.try_into().ok()?) as usize);
     let open = |at: usize, context, length| {
         Cipher::ephemeral()
-            .open(context, file[at..].get(..length)?)
+            .decrypt(context, file[at..].get(..length)?)
             .ok()
     };
     // A record's ciphertext follows the frame's header, its place and one byte. A page's follows its key and its length.
