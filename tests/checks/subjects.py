@@ -9,6 +9,7 @@ WORDS = {
     "backup": ("backup", "point_in_time", "restores", "snapshots"),
     "base": ("region", "clocks"),
     "cache-front": ("caches_durable", "caches_front", "caches_serverless"),
+    "cipher": ("seal",),
     "cloudformation": ("stacks",),
     "cloudtrail": ("audit",),
     "cloudwatch": ("metrics",),

@@ -94,7 +94,7 @@ impl OpenLog {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write;
+    use std::io::{Seek, SeekFrom, Write};
 
     use super::*;
 
@@ -112,6 +112,8 @@ mod tests {
         let first = read((0, 0));
         assert_eq!(first.text, "one\n");
         assert_eq!(read(first.end).end, first.end);
+        // The reads have moved the offset that the clones share.
+        file.seek(SeekFrom::End(0)).unwrap();
         file.write_all(("o".repeat(99) + "\n").repeat(2_000).as_bytes())
             .unwrap();
         super::super::bound::cut(&file, 128 << 10).unwrap();

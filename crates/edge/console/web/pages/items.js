@@ -176,7 +176,11 @@ export function partiqlTab({ id, described }, region) {
   );
   return panel(
     "PartiQL",
-    form(submit, h("label", { class: "wide" }, text), h("button", { class: "main" }, t("Run"))),
+    form(
+      submit,
+      h("label", { class: "wide" }, text),
+      may("dynamodb:PartiQLSelect") && h("button", { class: "main" }, t("Run")),
+    ),
     h("p", { class: "problem", role: "alert" }, own.problem),
     h("p", { role: "status" }, own.outcome),
     Statement && results(region, source, read),

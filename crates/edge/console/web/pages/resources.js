@@ -5,7 +5,6 @@ import { h } from "../dom.js";
 import { KINDS } from "../kinds/kinds.js";
 import { loaded } from "../loaded.js";
 import { badge, hint, listing, panel, resourceLink, row, tabs } from "../parts.js";
-import { may } from "../permissions.js";
 import { part, regionNames } from "../state.js";
 import { taskButton } from "../task.js";
 import { t } from "../words.js";
@@ -27,7 +26,7 @@ import { queryTab } from "./query.js";
 const TABS = {
   overview: { title: t("Overview"), draw: overviewTab },
   items: { title: t("Items"), draw: itemsTab, when: (_, kind) => kind === "table" },
-  partiql: { title: "PartiQL", draw: partiqlTab, when: (_, kind) => kind === "table" && may("dynamodb:PartiQLSelect") },
+  partiql: { title: "PartiQL", draw: partiqlTab, when: (_, kind) => kind === "table" },
   connect: { title: t("Connect"), draw: connectTab },
   query: { title: t("Query"), draw: queryTab, when: ({ login }) => login },
   backups: { title: t("Backups"), draw: backupsTab, when: ({ backups }) => backups },
