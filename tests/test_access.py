@@ -18,7 +18,11 @@ from harness.switchovers import add_secondary, deployment_in, settled
 
 pytestmark = pytest.mark.rotates(2, "details of security, beyond the main path")
 
-CLIENTS = {"Application Auto Scaling": "application-autoscaling", "RDS Data API": "rds-data"}
+CLIENTS = {
+    "Application Auto Scaling": "application-autoscaling",
+    "RDS Data API": "rds-data",
+    "Performance Insights": "pi",
+}
 PAGE = (ROOT / "docs" / "operations.md").read_text()
 OFFERED = {title: re.findall(r"\w+", names) for title, names in re.findall(r"## (.+)\n([^#]+)", PAGE)}
 SCALED = {
@@ -35,6 +39,7 @@ MEMBERS = {
     **SELECT,
     **dict.fromkeys(["id", "experimentId", "resourceArn", "secretArn", "resourceType", "UUID", "Resource"], "some"),
     "actions": {"pause": wait("PT1S")},
+    "Identifier": "db-SOME",
     "Statements": [SELECT],
     "TransactStatements": [SELECT],
 }

@@ -26,6 +26,7 @@ WITHOUT_RESOURCE = words("""
     DescribeDBEngineVersions DescribeEndpoints DescribeEngineDefaultClusterParameters DescribeEngineDefaultParameters
     DescribeEventCategories DescribeLimits DescribeOptionGroupOptions
     DescribeOrderableDBInstanceOptions GenerateRandom GetAction GetCallerIdentity GetMetricData GetMetricStatistics
+    GetInsightRuleReport
     GetSessionToken GetTargetResourceType ListActions ListExperimentTemplates ListGlobalTables ListGroups ListKeys
     ListMetrics ListPolicies ListRoles ListSecrets ListTables ListTargetResourceTypes ListUsers ListVirtualMFADevices
     LookupEvents PutMetricData SimulateCustomPolicy GetTagKeys GetTagValues ListExports ListImports ListStacks
