@@ -261,6 +261,8 @@ def test_a_schema_with_everything_goes_from_an_instance_into_a_cluster_and_back(
     schema = MixedSchema(source)
     schema.make()
     proof.ask("create database mixed")
+    # By default a cluster ignores UNLOGGED, so its dump would lack the word.
+    proof.ask("alter database mixed set aurora.log_unlogged_tables = off")
     there = clusters.database(NAME)
     there.parameters["dbname"] = "mixed"
     archive = region.folder / "mixed.dump"
