@@ -5,7 +5,7 @@ BENCH_ARGS :=
 .PHONY: bench-all bench bench-multi-az bench-backups bench-disasters bench-dynamodb bench-elasticache bench-aurora \
 	bench-aurora-parts bench-serverless bench-proxy bench-blue-green bench-security bench-fleet bench-testing flame
 
-bench-all: install roots $(VENV)/ready ## The figures of docs/benchmarks.md, in one run (as root).
+bench-all: install roots $(VENV)/ready ## The figures of docs/reference/benchmarks.md, in one run (as root).
 	cargo build --release --package quorate --bin quorate --example dynamodb_load
 	bench/all $(PYTHON) $(abspath $(TARGET))/release
 

@@ -1,4 +1,4 @@
-"""The figures of docs/benchmarks.md: measured in one run, side by side, on this machine.
+"""The figures of docs/reference/benchmarks.md: measured in one run, side by side, on this machine.
 
     python bench/bench.py --quorate target/dist/quorate [--seconds 10] [--rounds 3] [--failovers 10]
         [--faults kill-zone …] [--only PART]

@@ -1,4 +1,4 @@
-"""DynamoDB's figures of docs/benchmarks.md: Quorate and dynoxide under the same load, in turns, in one run.
+"""DynamoDB's figures of docs/reference/benchmarks.md: Quorate and dynoxide under the same load, in turns, in one run.
 
     python bench/dynamodb.py --quorate target/dist/quorate --load target/dist/examples/dynamodb_load
         [--dynoxide PATH] [--seconds 5] [--connections 1 16 64] [--only latency] [--plots docs]

@@ -1,4 +1,4 @@
-"""ElastiCache's figures of docs/benchmarks.md: through the endpoint and directly, in turns, in one run.
+"""ElastiCache's figures of docs/reference/benchmarks.md: through the endpoint and directly, in turns, in one run.
 
     python bench/elasticache.py --quorate target/dist/quorate [--seconds 3] [--rounds 3] [--failovers 10]
         [--only throughput|failover|sentinel|resharding|durability] [--faults kill-primary kill-zone pause-zone]

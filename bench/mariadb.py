@@ -145,7 +145,7 @@ class SemiSynchronousPair:
 
 
 def mariadb(args, region, folder):
-    """The table for docs/benchmarks.md."""
+    """The table for docs/reference/benchmarks.md."""
     from harness.mysql import MysqlClusters
 
     if shutil.which("sysbench") is None:

@@ -1,4 +1,4 @@
-"""Multi-AZ figures of docs/benchmarks.md: how long writers wait while something breaks or changes, for each engine.
+"""Multi-AZ figures of docs/reference/benchmarks.md: how long writers wait while something breaks or changes, for each engine.
 
     python bench/multi_az.py --quorate target/dist/quorate [--runs 10] [--engines mysql mariadb]
         [--faults kill-engine kill-node kill-zone pause-zone] [--only faults|mirrors|classes|patches|clusters|throughput]

@@ -23,7 +23,7 @@ CLIENTS = {
     "RDS Data API": "rds-data",
     "Performance Insights": "pi",
 }
-PAGE = (ROOT / "docs" / "operations.md").read_text()
+PAGE = (ROOT / "docs" / "reference/operations.md").read_text()
 OFFERED = {title: re.findall(r"\w+", names) for title, names in re.findall(r"## (.+)\n([^#]+)", PAGE)}
 SCALED = {
     "ServiceNamespace": "dynamodb",

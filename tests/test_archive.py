@@ -19,7 +19,7 @@ def archive(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def prefix(archive, tmp_path_factory):
-    """What docs/install.md unpacks into /usr/local."""
+    """What docs/start/install.md unpacks into /usr/local."""
     prefix = tmp_path_factory.mktemp("prefix")
     run("tar", "-xf", archive, "--strip-components=1", "--no-overwrite-dir", "-C", prefix)
     return prefix

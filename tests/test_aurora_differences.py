@@ -1,4 +1,4 @@
-"""Where Aurora differs from the stock engines, a cluster does too, or docs/compatibility.md says that it does not."""
+"""Where Aurora differs from the stock engines, a cluster does too, or docs/reference/compatibility.md says that it does not."""
 
 import os
 import tomllib
@@ -20,7 +20,7 @@ pytestmark = [
 
 TESTS = Path(__file__).parent
 ROWS = tomllib.loads((TESTS / "aurora_differences.toml").read_text())
-PAGE = " ".join((TESTS.parent / "docs/compatibility.md").read_text().split())
+PAGE = " ".join((TESTS.parent / "docs/reference/compatibility.md").read_text().split())
 
 
 @pytest.fixture(scope="module")

@@ -1,4 +1,4 @@
-"""The main paths on every engine version that can be had. docs/engine-versions.md shows the result."""
+"""The main paths on every engine version that can be had. docs/reference/engine-versions.md shows the result."""
 
 import datetime
 

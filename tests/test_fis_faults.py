@@ -102,7 +102,7 @@ def test_the_page_has_every_metric_that_dashboard_and_alerts_name(region):
     shows(region, *(f'quorate_resource_takes_writes{{region="{US}",kind="{k}",id="{n}"}} 1' for n, k in kinds.items()))
 
     text = page(region)
-    manual = (ROOT / "docs" / "monitoring.md").read_text()
+    manual = (ROOT / "docs" / "how-to/monitoring.md").read_text()
     assert not [name for name in re.findall(r"# TYPE quorate_(\w+)", text) if f"`{name}`" not in manual]
     # Names in milliseconds were released, and Prometheus prefers seconds.
     linted = promtool("check", "metrics", stdin=text, expect=3)

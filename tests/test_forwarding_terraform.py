@@ -1,4 +1,4 @@
-"""docs/terraform.md, word for word, on a stack with a VPC, a role and an old engine."""
+"""docs/start/terraform.md, word for word, on a stack with a VPC, a role and an old engine."""
 
 import shutil
 
@@ -49,7 +49,7 @@ output "same_vpc" { value = aws_db_subnet_group.main.vpc_id == aws_vpc.main.id }
 @pytest.mark.skipif(not (shutil.which("terraform") and mirror()), reason="needs Terraform and its AWS provider")
 @pytest.mark.timeout(1200)
 def test_a_stack_applies_plans_nothing_and_is_destroyed():
-    up, apply = manual.blocks("terraform.md")
+    up, apply = manual.blocks("start/terraform.md")
     unattended = f"export CHECKPOINT_DISABLE=1 TF_CLI_ARGS_init=-plugin-dir={mirror()} TF_CLI_ARGS_apply=-auto-approve"
     with manual.started(up) as hosts:
         (hosts.srv(manual.HOST) / "main.tf").write_text(STACK)

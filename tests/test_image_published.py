@@ -1,4 +1,4 @@
-"""The image with published ports, as docs/testing.md and examples/testing run it. Podman stands in for Docker."""
+"""The image with published ports, as docs/start/testing.md and examples/testing run it. Podman stands in for Docker."""
 
 import sys
 
@@ -72,7 +72,7 @@ def wait_healthy(run, name):
 
 @pytest.fixture
 def aws(run):
-    run(next(block for block in manual.blocks("testing.md") if block.startswith("docker run")))
+    run(next(block for block in manual.blocks("start/testing.md") if block.startswith("docker run")))
     wait_healthy(run, "quorate")
     session = boto3.Session("any", "thing", region_name="eu-west-1")
     return lambda service, host="127.0.0.1": session.client(service, endpoint_url=f"http://{host}:4566")

@@ -1,4 +1,4 @@
-"""The manifests fit their schemas, and docs/kubernetes.md makes a region of them on hosts that are namespaces."""
+"""The manifests fit their schemas, and docs/start/kubernetes.md makes a region of them on hosts that are namespaces."""
 
 import json
 import re
@@ -84,7 +84,7 @@ def succeeded(answer):
 @pytest.fixture(scope="module")
 def region(cluster):
     """Made by the commands of the page."""
-    section = (ROOT / "docs/kubernetes.md").read_text().partition("## Set it up")[2].partition("\n## ")[0]
+    section = (ROOT / "docs/start/kubernetes.md").read_text().partition("## Set it up")[2].partition("\n## ")[0]
     *setting_up, first_key = re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
     succeeded(cluster.administer("\n".join(setting_up)))
     for pod in cluster.pods:

@@ -1,4 +1,4 @@
-"""docs/kubernetes.md on a real cluster of five hosts, which scripts/kube-cluster runs in namespaces."""
+"""docs/start/kubernetes.md on a real cluster of five hosts, which scripts/kube-cluster runs in namespaces."""
 
 import contextlib
 import os
@@ -76,7 +76,7 @@ def set_up(cluster):
         (manifests / "config.yaml").read_text().replace("#[archive.s3]\n    #", bucket)
     )
     until(lambda: status_of(f"{S3}/backups", "PUT"), 120, "the bucket exists", quiet=(OSError,))
-    label, lay_out, tokens, apply, key = manual.blocks("kubernetes.md")[:5]
+    label, lay_out, tokens, apply, key = manual.blocks("start/kubernetes.md")[:5]
     cluster.run(label + lay_out + tokens)
     secret = "--from-literal AWS_ACCESS_KEY_ID=test --from-literal AWS_SECRET_ACCESS_KEY=test"
     cluster.run(f"{KUBE} create secret generic quorate-archive {secret}; {apply}")
@@ -113,7 +113,7 @@ def test_a_snapshot_goes_to_the_bucket(cluster):
 
 
 def test_the_api_and_the_console_answer_through_a_forwarded_port(cluster):
-    choose, link, forward = manual.blocks("kubernetes.md")[5].splitlines()
+    choose, link, forward = manual.blocks("start/kubernetes.md")[5].splitlines()
     pod = cluster.run(f"{choose}; echo $pod").strip()
     url = re.search(r"http://127.0.0.1:4566\S+", cluster.run(link.replace("$pod", pod))).group()
     with cluster.running(forward.replace("$pod", pod)):

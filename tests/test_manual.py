@@ -23,40 +23,40 @@ pytestmark = [
 ]
 
 INDEX = "docs/README.md"
-SET_UP = ("docs/connect.md", "Set up a shell")
+SET_UP = ("docs/how-to/connect.md", "Set up a shell")
 # A stall of a busy machine must not cause a failover that the page does not expect.
 PATIENT = {"lease_ms": 8_000, "margin_ms": 400, "standby_loss_ms": 8_000, "standby_replace_after_ms": 60_000}
 
 # Each section with commands is named by `follows`, or in one of these tables.
 RUN_ELSEWHERE = {
-    ("docs/testing.md", ""): "test_mode_for_tests.py",
-    ("docs/testing.md", "In a container"): "test_image_published.py",
-    ("docs/terraform.md", ""): "test_forwarding_terraform.py",
-    ("docs/multi-host.md", "One command on each host"): "test_one_command_hosts.py",
-    ("docs/multi-host.md", "Set it up"): "test_multi_host_page.py",
-    ("docs/multi-host.md", "Replace, add, renew"): "test_multi_host_page.py",
-    ("docs/kubernetes.md", "Set it up"): "test_kubernetes.py",
-    ("docs/kubernetes.md", "Use it"): "test_kubernetes_cluster.py",
-    ("docs/disasters.md", "Prepare"): "test_disaster_restore.py",
-    ("docs/disasters.md", "A host is lost"): "test_disaster_zones.py",
-    ("docs/disasters.md", "Two zones are lost"): "test_disaster_zones.py",
-    ("docs/disasters.md", "All data is lost"): "test_disaster_restore.py",
-    ("docs/disasters.md", "All hosts are lost"): "test_host_life.py",
-    ("docs/disasters.md", "One backup from another archive"): "test_disaster_restore.py",
-    ("docs/disasters.md", "A file is damaged"): "test_disaster_rot.py",
-    ("docs/disasters.md", "A disk is full"): "test_greedy.py",
-    ("docs/disasters.md", "A region is lost"): "test_across_regions.py",
-    ("docs/disasters.md", "A clock is wrong"): "test_disaster_clocks.py",
-    ("docs/disasters.md", "Something was dropped by mistake"): "test_disaster_restore.py",
+    ("docs/start/testing.md", ""): "test_mode_for_tests.py",
+    ("docs/start/testing.md", "In a container"): "test_image_published.py",
+    ("docs/start/terraform.md", ""): "test_forwarding_terraform.py",
+    ("docs/start/multi-host.md", "One command on each host"): "test_one_command_hosts.py",
+    ("docs/start/multi-host.md", "Set it up"): "test_multi_host_page.py",
+    ("docs/start/multi-host.md", "Replace, add, renew"): "test_multi_host_page.py",
+    ("docs/start/kubernetes.md", "Set it up"): "test_kubernetes.py",
+    ("docs/start/kubernetes.md", "Use it"): "test_kubernetes_cluster.py",
+    ("docs/how-to/disasters.md", "Prepare"): "test_disaster_restore.py",
+    ("docs/how-to/disasters.md", "A host is lost"): "test_disaster_zones.py",
+    ("docs/how-to/disasters.md", "Two zones are lost"): "test_disaster_zones.py",
+    ("docs/how-to/disasters.md", "All data is lost"): "test_disaster_restore.py",
+    ("docs/how-to/disasters.md", "All hosts are lost"): "test_host_life.py",
+    ("docs/how-to/disasters.md", "One backup from another archive"): "test_disaster_restore.py",
+    ("docs/how-to/disasters.md", "A file is damaged"): "test_disaster_rot.py",
+    ("docs/how-to/disasters.md", "A disk is full"): "test_greedy.py",
+    ("docs/how-to/disasters.md", "A region is lost"): "test_across_regions.py",
+    ("docs/how-to/disasters.md", "A clock is wrong"): "test_disaster_clocks.py",
+    ("docs/how-to/disasters.md", "Something was dropped by mistake"): "test_disaster_restore.py",
 }
 NOT_RUN = {
     ("README.md", ""): "`make up` builds a release, and `make test` runs this test",
-    ("docs/install.md", "The Debian package"): "it changes the host; test_package.py installs in a container",
-    ("docs/install.md", "The service"): "it needs systemd; test_package.py boots one",
-    ("docs/install.md", "The tarball"): "it writes to /usr/local; test_archive.py unpacks elsewhere",
-    ("docs/install.md", "The container image"): "it needs Docker; test_image.py runs the image without it",
-    ("docs/install.md", "From source"): "URL is a placeholder; scripts/installed fills it in",
-    ("docs/kubernetes.md", "Upgrade"): "the image is a placeholder; test_kubernetes.py runs the script",
+    ("docs/start/install.md", "The Debian package"): "it changes the host; test_package.py installs in a container",
+    ("docs/start/install.md", "The service"): "it needs systemd; test_package.py boots one",
+    ("docs/start/install.md", "The tarball"): "it writes to /usr/local; test_archive.py unpacks elsewhere",
+    ("docs/start/install.md", "The container image"): "it needs Docker; test_image.py runs the image without it",
+    ("docs/start/install.md", "From source"): "URL is a placeholder; scripts/installed fills it in",
+    ("docs/start/kubernetes.md", "Upgrade"): "the image is a placeholder; test_kubernetes.py runs the script",
 }
 RUN_HERE = set()
 
@@ -137,14 +137,14 @@ def test_the_index_names_every_page():
 @pytest.mark.always("needs no region")
 def test_every_block_of_the_guides_is_run_or_has_a_reason():
     index = markdown.sections(INDEX)
-    guides = {"docs/replication.md", *linked(index["Start"] + index["How to"])} - {"README.ko.md"}
+    guides = {"docs/how-it-works/replication.md", *linked(index["Start"] + index["How to"])} - {"README.ko.md"}
     found = {(page, heading) for page in guides for heading in markdown.sections(page) if blocks_of(page, heading)}
     assert found == {SET_UP, *RUN_HERE, *RUN_ELSEWHERE, *NOT_RUN}
     named = re.findall(r"test_\w+\.py", " ".join([*RUN_ELSEWHERE.values(), *NOT_RUN.values()]))
     assert [name for name in named if not (ROOT / "tests" / name).exists()] == []
 
 
-@pytest.mark.parametrize("page", ["README", "docs/replication"])
+@pytest.mark.parametrize("page", ["README", "docs/how-it-works/replication"])
 @pytest.mark.always("needs no region")
 def test_the_korean_page_has_the_same_commands(page):
     english, korean = (
@@ -178,32 +178,32 @@ def test_the_readme_keeps_its_rows_through_a_failover(empty, terminal, blocks):
     assert any(member["epoch"] > 1 for member in empty.members("db1"))
 
 
-@follows("docs/secure.md", "Give each person a key", "Use TLS")
+@follows("docs/how-to/secure.md", "Give each person a key", "Use TLS")
 def test_a_colleague_gets_a_read_only_key(empty, terminal, blocks):
     terminal.run(*blocks)
     assert "colleague" not in empty.run("keys", "list").stdout
     assert terminal.run("echo $AWS_ENDPOINT_URL").startswith("https://")
 
 
-@follows("docs/backups.md", "Undo a DROP TABLE")
+@follows("docs/how-to/backups.md", "Undo a DROP TABLE")
 def test_guide_brings_a_dropped_table_back(example, terminal, blocks):
     assert "COPY 1000" in terminal.run(*blocks)
 
 
-@follows("docs/backups.md", "RDS snapshots", "Aurora", "DynamoDB", "Redis and Valkey")
+@follows("docs/how-to/backups.md", "RDS snapshots", "Aurora", "DynamoDB", "Redis and Valkey")
 def test_guide_restores_each_service(example, terminal, blocks):
     terminal.run(*blocks)
     assert Rds(example).describe("db-monday")["DBName"] == "app"
 
 
-@follows("docs/connect.md", "MySQL and MariaDB", "DynamoDB and the SDKs", "Memcached")
+@follows("docs/how-to/connect.md", "MySQL and MariaDB", "DynamoDB and the SDKs", "Memcached")
 def test_guide_connects_to_each_service(example, terminal, blocks):
     *others, memcached = blocks
     terminal.run(*others)
     assert terminal.run(memcached).count('"Address"') == 4
 
 
-@follows("docs/troubleshooting.md", "Look first", "A replica lags")
+@follows("docs/how-to/troubleshooting.md", "Look first", "A replica lags")
 def test_guide_finds_the_transaction_that_blocks_a_replica(example, terminal, blocks):
     first, primary, replica = blocks
     assert "streaming" in terminal.run(first, primary)
@@ -216,21 +216,21 @@ def test_guide_finds_the_transaction_that_blocks_a_replica(example, terminal, bl
     assert "TABLE held" in seen.string
 
 
-@follows("docs/replication.md", "RDS", "Aurora", "DynamoDB", "ElastiCache", "Kill each zone")
+@follows("docs/how-it-works/replication.md", "RDS", "Aurora", "DynamoDB", "ElastiCache", "Kill each zone")
 def test_guide_shows_how_each_service_replicates(example, terminal, blocks):
     terminal.run(*blocks)
     for name in ("example-db", "example-aurora-1", "example-redis-001"):
         assert example.members(name)[0]["epoch"] > 1, f"{name} has not failed over"
 
 
-@follows("docs/replication.md", "Count the losses")
+@follows("docs/how-it-works/replication.md", "Count the losses")
 def test_guide_names_rows_that_the_proof_prints(fuse, terminal, blocks):
     printed = terminal.run(*blocks)
     for row in ("RDS Multi-AZ", "Aurora, 3 copies", "DynamoDB strong", "Redis, no WAIT", "Memcached"):
         assert re.search(f"{row} .* held", printed)
 
 
-@follows("docs/upgrade.md", "Before you upgrade", "An engine's major version")
+@follows("docs/how-to/upgrade.md", "Before you upgrade", "An engine's major version")
 def test_guide_upgrades_an_engine(empty, terminal, blocks):
     rds = Rds(empty)
     old = rds.create("shop")["EngineVersion"]
@@ -245,7 +245,7 @@ def test_guide_upgrades_an_engine(empty, terminal, blocks):
     assert rds.describe("shop")["EngineVersion"] == new
 
 
-@follows("docs/moving-in.md", "PostgreSQL by a dump", "PostgreSQL by replication")
+@follows("docs/how-to/moving-in.md", "PostgreSQL by a dump", "PostgreSQL by replication")
 def test_guide_moves_postgres_in(empty, terminal, blocks):
     dump, subscribe, switch = blocks
     rds, group = Rds(empty), {"DBParameterGroupName": "logical"}
@@ -271,7 +271,7 @@ def test_guide_moves_postgres_in(empty, terminal, blocks):
     assert ask("NEW", f"{insert}; TABLE orders ORDER BY id") == ["1", "2", "3"]
 
 
-@follows("docs/moving-in.md", "MySQL and MariaDB")
+@follows("docs/how-to/moving-in.md", "MySQL and MariaDB")
 def test_guide_moves_mariadb_in(empty, terminal, blocks):
     replicate, switch = blocks
     new = MysqlDatabase(empty, Rds(empty).create("new", Engine="mariadb"))
@@ -287,7 +287,7 @@ def test_guide_moves_mariadb_in(empty, terminal, blocks):
     assert not new.ask("call mysql.rds_replica_status")
 
 
-@follows("docs/moving-in.md", "DynamoDB")
+@follows("docs/how-to/moving-in.md", "DynamoDB")
 def test_guide_moves_a_table_in(empty, terminal, blocks):
     terminal.run("""mkdir data; echo '{"Item": {"id": {"S": "7"}}}' | gzip > data/part.json.gz\n""", *blocks)
     assert client(empty, "dynamodb").scan(TableName="orders", ConsistentRead=True)["Items"] == [{"id": {"S": "7"}}]
@@ -302,7 +302,7 @@ def outside_redis(tmp_path):
         server.kill()
 
 
-@follows("docs/moving-in.md", "Redis and Valkey")
+@follows("docs/how-to/moving-in.md", "Redis and Valkey")
 def test_guide_moves_redis_in(example, outside_redis, terminal, blocks):
     old = redis.Redis.from_url(outside_redis)
     until(old.ping, 30, "the source answers", quiet=(redis.ConnectionError,))

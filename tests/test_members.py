@@ -59,7 +59,7 @@ def test_no_promise_of_safety_is_only_recorded(service):
 
 def test_the_manual_lists_what_the_tables_record():
     table = models.members("--markdown").strip()
-    assert table in (models.DOCS / "compatibility.md").read_text(), "paste `quorate members --markdown` there"
+    assert table in (models.DOCS / "reference/compatibility.md").read_text(), "paste `quorate members --markdown` there"
 
 
 def test_a_member_that_no_model_knows_is_ignored_as_at_aws_and_named_in_a_header(region):

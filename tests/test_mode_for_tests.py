@@ -209,7 +209,7 @@ def test_after_a_failed_env_no_command_has_the_users_account(region, tmp_path, s
 
 @pytest.mark.skipif(not faults.is_root(), reason="needs root, for a network namespace")
 def test_the_pages_commands_work_and_leave_no_data():
-    up, use, _container = manual.blocks("testing.md")
+    up, use, _container = manual.blocks("start/testing.md")
     with manual.started(up) as hosts:
         said = manual.run(hosts, use)
         assert '"ACTIVE"' in said and "is reset" in said

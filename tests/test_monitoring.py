@@ -76,7 +76,7 @@ def test_each_alert_fires_on_its_trouble_alone(tmp_path):
 
 
 def test_each_alert_says_what_to_do_and_is_in_the_manual():
-    manual = (ROOT / "docs" / "monitoring.md").read_text()
+    manual = (ROOT / "docs" / "how-to/monitoring.md").read_text()
     for rule in rules():
         assert rule["annotations"]["summary"] and rule["annotations"]["action"]
         assert f"| `{rule['alert']}` | {rule['labels']['severity']} |" in manual

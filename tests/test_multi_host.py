@@ -1,4 +1,4 @@
-"""A region over several hosts: nodes and gateways started by hand, as docs/multi-host.md says."""
+"""A region over several hosts: nodes and gateways started by hand, as docs/start/multi-host.md says."""
 
 import pytest
 from harness import processes

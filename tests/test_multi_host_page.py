@@ -1,4 +1,4 @@
-"""docs/multi-host.md, word for word: its blocks run on the hosts that they name, which are network namespaces."""
+"""docs/start/multi-host.md, word for word: its blocks run on the hosts that they name, which are network namespaces."""
 
 import pytest
 from harness import faults

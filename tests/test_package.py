@@ -107,7 +107,7 @@ def test_the_small_extensions_come_with_the_package(orders):
 
 
 def test_an_ordinary_user_is_led_to_the_service_and_gets_a_key(machine, region):
-    (command,) = (block for block in manual.blocks("install.md") if "USER" in block)
+    (command,) = (block for block in manual.blocks("start/install.md") if "USER" in block)
     machine.run("useradd --create-home tester; " + command.replace("sudo ", "").replace("USER", "tester"))
     assert "sudo quorate" in machine.run("! runuser --login tester -c 'quorate env'")
     assert "sudo quorate doctor" in machine.run("runuser --login tester -c 'quorate doctor'")

@@ -1,4 +1,4 @@
-"""An upgrade as docs/multi-host.md describes it: one host after another, while clients write to every service."""
+"""An upgrade as docs/start/multi-host.md describes it: one host after another, while clients write to every service."""
 
 import os
 

@@ -1,4 +1,4 @@
-"""Aurora's figures of docs/benchmarks.md, beside a Multi-AZ instance. Needs pgbench or sysbench.
+"""Aurora's figures of docs/reference/benchmarks.md, beside a Multi-AZ instance. Needs pgbench or sysbench.
 
 QUORATE_BIN=target/dist/quorate PYTHONPATH=tests:bench python -m at_work [--engine mariadb] [--mb 750] [--sync-us 500]
 """

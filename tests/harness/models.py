@@ -34,7 +34,7 @@ def model(service):
 
 
 def offered(service):
-    page = (DOCS / "operations.md").read_text()
+    page = (DOCS / "reference/operations.md").read_text()
     return re.findall(r"\w+", page.split(f"## {SERVICES[service]}\n")[1].split("##")[0])
 
 

@@ -28,7 +28,7 @@ class MultiHost(Region):
         return f"127.0.{ZONES.index(zone) + 1}.1"
 
     def lay_out(self):
-        """What docs/multi-host.md does first: the layout, and a token for each process."""
+        """What docs/start/multi-host.md does first: the layout, and a token for each process."""
         nodes = [f"--node=us-east-1{z}-1={self.address(z)}:{self.node_ports[z]}" for z in ZONES]
         self.on(self.seed, "region", "create", "--region", "us-east-1", *nodes)
         for zone in ZONES:

@@ -1,4 +1,4 @@
-"""The region that docs/multi-host.md makes: its blocks run on the hosts that they name, which are network namespaces."""
+"""The region that docs/start/multi-host.md makes: its blocks run on the hosts that they name, which are network namespaces."""
 
 import contextlib
 import json
@@ -11,7 +11,7 @@ from .namespaces import Hosts
 from .poll import until
 from .region import ROOT
 
-PAGE = (ROOT / "docs" / "multi-host.md").read_text()
+PAGE = (ROOT / "docs" / "start/multi-host.md").read_text()
 OFFICE = "10.0.0.1"
 GATEWAYS = (OFFICE, "10.0.0.2")
 CLIENT = "10.0.0.9"

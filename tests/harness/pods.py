@@ -1,6 +1,6 @@
 """A stand-in for Kubernetes: it runs the containers of the manifests on hosts that are network namespaces.
 
-It knows as much of pods and of kubectl as the manifests and docs/kubernetes.md use, and fails on anything else.
+It knows as much of pods and of kubectl as the manifests and docs/start/kubernetes.md use, and fails on anything else.
 """
 
 import json

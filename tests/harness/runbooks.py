@@ -1,4 +1,4 @@
-"""Runs the commands of docs/disasters.md as they stand there."""
+"""Runs the commands of docs/how-to/disasters.md as they stand there."""
 
 import os
 import re
@@ -14,7 +14,9 @@ NODE = "quorate node --config config.toml --join c.token"
 
 
 def commands(title):
-    (section,) = (part for part in (ROOT / "docs/disasters.md").read_text().split("\n## ") if part.startswith(title))
+    (section,) = (
+        part for part in (ROOT / "docs/how-to/disasters.md").read_text().split("\n## ") if part.startswith(title)
+    )
     script = "".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL))
     assert script, title
     return script.replace("\\\n", "").splitlines()

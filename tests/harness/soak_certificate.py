@@ -1,4 +1,4 @@
-"""The operator's own certificate for the API of the clients' gateway (docs/tls.md)."""
+"""The operator's own certificate for the API of the clients' gateway (docs/reference/tls.md)."""
 
 import socket
 import ssl

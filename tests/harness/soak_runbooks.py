@@ -26,7 +26,7 @@ def write_root_key(folder):
 
 
 class RootKeyRotated(Fault):
-    """docs/encryption.md, "The root key"."""
+    """docs/reference/encryption.md, "The root key"."""
 
     def __init__(self, world):
         super().__init__(world)
@@ -55,7 +55,7 @@ class RootKeyRotated(Fault):
 
 
 class AccessKeyRotated(Fault):
-    """docs/secure.md: every gateway accepts an application's new key, and refuses its old one."""
+    """docs/how-to/secure.md: every gateway accepts an application's new key, and refuses its old one."""
 
     def begin(self):
         old = self.world.access_key or self._create()
@@ -84,7 +84,7 @@ class AccessKeyRotated(Fault):
 
 
 class HostTokenRenewed(Fault):
-    """docs/multi-host.md: renew, start the process again with `--join` and the new token, then revoke."""
+    """docs/start/multi-host.md: renew, start the process again with `--join` and the new token, then revoke."""
 
     join = "--join <"
 
@@ -123,7 +123,7 @@ class GatewayTokenRenewed(HostTokenRenewed):
 
 
 class ReleaseUpgraded(Fault):
-    """docs/multi-host.md, "Upgrade": one host after another gets the program under test."""
+    """docs/start/multi-host.md, "Upgrade": one host after another gets the program under test."""
 
     # An unoptimised build of the last release carries out some of the failovers.
     SILENCE_MAX_S = 20

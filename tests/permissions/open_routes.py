@@ -1,4 +1,4 @@
-"""The routes that a Deny leaves open, as at AWS. docs/security.md has the same list."""
+"""The routes that a Deny leaves open, as at AWS. docs/reference/security.md has the same list."""
 
 import enum
 

@@ -1,4 +1,4 @@
-"""The operations of docs/operations.md, with their members from botocore's models."""
+"""The operations of docs/reference/operations.md, with their members from botocore's models."""
 
 import functools
 import re
@@ -31,7 +31,9 @@ PAGES = [("console", page) for page in ("backups", "logs", "watch")]
 @functools.cache
 def offered():
     """Pairs of service and operation."""
-    sections = (section.partition("\n") for section in (DOCS / "operations.md").read_text().split("\n## ")[1:])
+    sections = (
+        section.partition("\n") for section in (DOCS / "reference/operations.md").read_text().split("\n## ")[1:]
+    )
     return [(SERVICES[title], name) for title, _, names in sections for name in re.findall(r"\w+", names)]
 
 

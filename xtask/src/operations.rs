@@ -1,4 +1,4 @@
-//! `docs/operations.md`: what each API offers, read from where the code tells one operation from another.
+//! `docs/reference/operations.md`: what each API offers, read from where the code tells one operation from another.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 
 use crate::tidy::{Report, Tree};
 
-const PAGE: &str = "docs/operations.md";
+const PAGE: &str = "docs/reference/operations.md";
 const WIDTH: usize = 120;
 const HEAD: &str = "# API operations
 

@@ -1,4 +1,4 @@
-//! The TLS settings of the API's port, and the operator's certificate (`docs/tls.md`).
+//! The TLS settings of the API's port, and the operator's certificate (`docs/reference/tls.md`).
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;

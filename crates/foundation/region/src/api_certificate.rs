@@ -1,4 +1,4 @@
-//! Certificates for the API's port. A gateway holds no authority's key, so a node signs for it (`docs/tls.md`).
+//! Certificates for the API's port. A gateway holds no authority's key, so a node signs for it (`docs/reference/tls.md`).
 
 use std::net::IpAddr;
 use std::time::Duration;

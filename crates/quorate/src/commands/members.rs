@@ -68,7 +68,7 @@ fn row(listed: &Listed) -> [String; 4] {
     ]
 }
 
-/// The table of request parameters that are only stored, in `docs/compatibility.md`.
+/// The table of request parameters that are only stored, in `docs/reference/compatibility.md`.
 fn without_effect<'t>(tables: impl Iterator<Item = &'t Table>) -> String {
     let mut lines = vec![String::from(
         "| resource | stored, but without effect |\n| --- | --- |",

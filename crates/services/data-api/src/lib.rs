@@ -1,4 +1,4 @@
-//! The RDS Data API: SQL for Aurora over HTTP (`docs/data-api.md`). It is a client of a cluster's endpoint, and stores nothing.
+//! The RDS Data API: SQL for Aurora over HTTP (`docs/reference/data-api.md`). It is a client of a cluster's endpoint, and stores nothing.
 //!
 //! Invariants
 //! - Parameters are bound. No value becomes a part of a statement's text.

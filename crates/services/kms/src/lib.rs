@@ -1,4 +1,4 @@
-//! KMS: symmetric keys, their aliases, and whether their resources may be used (`docs/kms.md`).
+//! KMS: symmetric keys, their aliases, and whether their resources may be used (`docs/reference/kms.md`).
 //!
 //! Owns keys and their states. Must not know which resources name a key, or how stored bytes are encrypted.
 

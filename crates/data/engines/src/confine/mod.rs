@@ -1,4 +1,4 @@
-//! Keeps an engine from everything that is not its own (`docs/confinement.md`).
+//! Keeps an engine from everything that is not its own (`docs/reference/confinement.md`).
 //!
 //! A node finds out once which [`Mechanisms`] the kernel grants it. Its [`Confinement`] then gives each guard a sandbox.
 //!

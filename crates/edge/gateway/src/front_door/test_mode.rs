@@ -1,4 +1,4 @@
-//! Test mode: any key and any region name will do (`docs/testing.md`).
+//! Test mode: any key and any region name will do (`docs/start/testing.md`).
 
 use std::net::IpAddr;
 

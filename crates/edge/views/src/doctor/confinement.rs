@@ -14,7 +14,7 @@ use super::privileges::nearest_existing;
 /// has.
 pub(super) fn confinement(layout: &Layout) -> Finding {
     const CHECK: &str = "confinement";
-    const REMEDY: &str = "Run Quorate as root, or allow user namespaces on Linux 6.12 or later. See docs/confinement.md.";
+    const REMEDY: &str = "Run Quorate as root, or allow user namespaces on Linux 6.12 or later. See docs/reference/confinement.md.";
     let nodes = layout
         .regions()
         .into_iter()

@@ -62,8 +62,8 @@ async fn of_region(layout: &Layout, name: &RegionName) -> anyhow::Result<Vec<Fin
     for node in &status.nodes {
         findings.extend(node.warnings.iter().map(|(subject, warning)| {
             let remedy = match subject.starts_with(quorate_folders::UNENCRYPTED) {
-                true => "docs/encryption.md has the steps.",
-                false => "docs/disasters.md has the steps.",
+                true => "docs/reference/encryption.md has the steps.",
+                false => "docs/how-to/disasters.md has the steps.",
             };
             Finding::warning("node", format!("{}: {warning}", node.node), remedy)
         }));

@@ -1,4 +1,4 @@
-//! Sources: the user guide of Application Auto Scaling, and `docs/scaling.md`.
+//! Sources: the user guide of Application Auto Scaling, and `docs/reference/scaling.md`.
 
 use serde_json::json;
 

@@ -112,7 +112,7 @@ fn missing(program: Program, recorded: &str, present: &[String]) -> String {
     }
     format!(
         "the data belongs to {title} {series}, and this host has {title} {}, which cannot run it: {remedy}, then \
-         restart the node; or run {add} (docs/engine-versions.md)",
+         restart the node; or run {add} (docs/reference/engine-versions.md)",
         present.join(", ")
     )
 }

@@ -1,4 +1,4 @@
-//! The delivery of actions as `docs/cloudwatch.md` promises it, and the released form of alarms' records.
+//! The delivery of actions as `docs/reference/cloudwatch.md` promises it, and the released form of alarms' records.
 
 use std::sync::Mutex;
 

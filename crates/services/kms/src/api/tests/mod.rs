@@ -1,4 +1,4 @@
-//! The API on a catalog in memory. Sources: the KMS API reference, and `docs/kms.md`.
+//! The API on a catalog in memory. Sources: the KMS API reference, and `docs/reference/kms.md`.
 
 mod client;
 mod encryption;
