@@ -1,6 +1,6 @@
 //! Compiles the modules of MySQL's and MariaDB's servers, so that no host needs a compiler.
 //!
-//! Where there is none here either, or the program is for another kind of machine, the files are empty.
+//! Without a C compiler for the target, the files are empty.
 
 #[path = "../engines/build/compile.rs"]
 mod compile;
@@ -40,16 +40,13 @@ const MODULES: [(&str, &str); 8] = [
 
 fn main() {
     println!("cargo:rerun-if-changed=module");
-    println!("cargo:rerun-if-env-changed=CC");
-    let variable = |name: &str| env::var(name).expect("cargo sets it for build scripts");
-    let folder = PathBuf::from(variable("OUT_DIR"));
-    let is_for_here = variable("HOST") == variable("TARGET");
+    let folder = PathBuf::from(env::var("OUT_DIR").expect("cargo sets it for build scripts"));
     for (name, without) in MODULES {
         let source = Path::new("module").join(name).with_extension("c");
         let built = folder.join(name).with_extension("so");
         let own = built.parent().expect("it lies in the folder");
         fs::create_dir_all(own).expect("cargo's folder can be written");
-        if !is_for_here || !compile(&[], &source, &built) {
+        if !compile(&[], &source, &built) {
             println!("cargo:warning=no module {name}: {without}");
             fs::write(&built, b"").expect("cargo's folder can be written");
         }

@@ -1,6 +1,6 @@
 //! Compiles the modules that servers preload for each major version of PostgreSQL, so that no host needs a compiler.
 //!
-//! Where there is none here either, or the program is for another kind of machine, the files are empty: nodes then build
+//! Without a C compiler for the target, the files are empty: nodes then build
 //! PostgreSQL's modules themselves, from the source that is put beside them.
 
 #[path = "../engines/build/compile.rs"]
@@ -52,17 +52,14 @@ const MAJORS: std::ops::RangeInclusive<u32> = 15..=18;
 
 fn main() {
     println!("cargo:rerun-if-changed=module");
-    println!("cargo:rerun-if-env-changed=CC");
-    let variable = |name: &str| env::var(name).expect("cargo sets it for build scripts");
-    let folder = PathBuf::from(variable("OUT_DIR"));
-    let is_for_here = variable("HOST") == variable("TARGET");
+    let folder = PathBuf::from(env::var("OUT_DIR").expect("cargo sets it for build scripts"));
     for (name, parts) in MODULES {
         let source = folder.join(format!("{name}.c"));
         let text: String = parts.iter().copied().map(read_part).collect();
         fs::write(&source, text).expect("cargo's folder can be written");
         for major in MAJORS {
             let module = folder.join(format!("{name}-{major}.so"));
-            if !is_for_here || !compile(&[format!("-DPG_MAJOR={major}")], &source, &module) {
+            if !compile(&[format!("-DPG_MAJOR={major}")], &source, &module) {
                 println!(
                     "cargo:warning=no module {name} for PostgreSQL {major}: nodes will need a C compiler"
                 );

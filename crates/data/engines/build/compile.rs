@@ -5,9 +5,23 @@ use std::path::Path;
 use std::process::Command;
 
 /// Compiles one source file into a shared library. Returns whether that succeeded.
+///
+/// A release sets `QUORATE_REQUIRE_MODULES`, which makes a failure end the build.
 pub(crate) fn compile(definitions: &[String], source: &Path, module: &Path) -> bool {
-    let compiler = env::var("CC").ok().filter(|name| !name.trim().is_empty());
-    let compiler = compiler.as_deref().unwrap_or("cc");
+    let is_required = variable("QUORATE_REQUIRE_MODULES").is_some();
+    let is_built = run_compiler(definitions, source, module);
+    assert!(
+        is_built || !is_required,
+        "{} was not compiled",
+        source.display()
+    );
+    is_built
+}
+
+fn run_compiler(definitions: &[String], source: &Path, module: &Path) -> bool {
+    let Some(compiler) = compiler() else {
+        return false;
+    };
     let mut words = compiler.split_whitespace();
     let built = Command::new(words.next().unwrap_or_default())
         .args(words)
@@ -19,4 +33,17 @@ pub(crate) fn compile(definitions: &[String], source: &Path, module: &Path) -> b
         .arg(source)
         .status();
     built.is_ok_and(|status| status.success())
+}
+
+/// The C compiler for Cargo's target, from the variables that the crate `cc` reads. A cross build has no default.
+fn compiler() -> Option<String> {
+    let target = env::var("TARGET").expect("cargo sets it for build scripts");
+    let is_native = env::var("HOST").is_ok_and(|host| host == target);
+    variable(&format!("CC_{}", target.replace('-', "_")))
+        .or_else(|| is_native.then(|| variable("CC").unwrap_or_else(|| String::from("cc"))))
+}
+
+fn variable(name: &str) -> Option<String> {
+    println!("cargo:rerun-if-env-changed={name}");
+    env::var(name).ok().filter(|value| !value.trim().is_empty())
 }
