@@ -55,7 +55,7 @@ pub(crate) fn check(root: &Path, report: &mut Report) -> Result<()> {
         .iter()
         .filter(|package| !own.contains(&package["id"]))
     {
-        if let Err(why) = judge(package["source"].as_str(), package["license"].as_str()) {
+        if let Err(why) = check_crate(package["source"].as_str(), package["license"].as_str()) {
             report.error(
                 "Cargo.lock",
                 format!("{} {}: {why}", package["name"], package["version"]),
@@ -65,7 +65,7 @@ pub(crate) fn check(root: &Path, report: &mut Report) -> Result<()> {
     Ok(())
 }
 
-fn judge(source: Option<&str>, licence: Option<&str>) -> Result<(), String> {
+fn check_crate(source: Option<&str>, licence: Option<&str>) -> Result<(), String> {
     if source != Some(REGISTRY) {
         return Err(format!(
             "it comes from {}, not from the default registry",
@@ -89,7 +89,7 @@ mod tests {
     #[test]
     fn a_dependency_needs_the_registry_and_a_permissive_licence() {
         for licence in ["MIT/Apache-2.0", "GPL-3.0-only OR MIT", "ISC AND Zlib"] {
-            assert_eq!(judge(Some(REGISTRY), Some(licence)), Ok(()));
+            assert_eq!(check_crate(Some(REGISTRY), Some(licence)), Ok(()));
         }
         for licence in [
             Some("AGPL-3.0-only"),
@@ -97,10 +97,10 @@ mod tests {
             Some("see the file"),
             None,
         ] {
-            assert!(judge(Some(REGISTRY), licence).is_err(), "{licence:?}");
+            assert!(check_crate(Some(REGISTRY), licence).is_err(), "{licence:?}");
         }
         for source in [None, Some("git+https://git.example/crate")] {
-            assert!(judge(source, Some("MIT")).is_err(), "{source:?}");
+            assert!(check_crate(source, Some("MIT")).is_err(), "{source:?}");
         }
     }
 }

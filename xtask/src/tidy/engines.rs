@@ -31,6 +31,53 @@ const CHOOSERS: [&str; 8] = [
     "crates/services/rds/src/offerings/programs.rs",
 ];
 
+/// Other ways to tell the SQL engines apart: by protocol, dialect, log or name in the API.
+const INDIRECT: [&str; 14] = [
+    "Protocol::Postgres",
+    "Protocol::Mysql",
+    "Dialect::Postgres",
+    "Dialect::Mysql",
+    "Family::Postgres",
+    "Family::Mysql",
+    "Engine::Postgres",
+    "Engine::Mysql",
+    "Engine::Aurora",
+    "EngineLog::Postgres",
+    "EngineLog::Mariadb",
+    ".greets_first",
+    "mysql\" =>",
+    "postgresql\" =>",
+];
+
+/// Code below `crates` that may do so, besides implementations and choosers.
+const ADAPTERS: &[&str] = &[
+    // They speak a wire protocol, or parse a dialect of SQL.
+    "data/proxy/",
+    "edge/gateway/",
+    "services/data-api/",
+    "services/insights/",
+    "services/rds/src/regions/relay.rs",
+    // They choose that protocol or dialect, or a client.
+    "proof/",
+    "quorate/src/commands/connect/client.rs",
+    "quorate/src/console/sql.rs",
+    "quorate/src/data_api.rs",
+    "services/proxies/src/running.rs",
+    "services/rds/src/clusters/records/endpoints.rs",
+    "services/rds/src/proxies/proxy.rs",
+    // They name the engines' log files.
+    "data/engines/",
+    "data/postgres/",
+    "services/rds/src/agent/logs.rs",
+    "services/rds/src/monitored.rs",
+    // AWS's API has other names or rules for each engine.
+    "services/rds/src/api/clusters/restore/from_instance.rs",
+    "services/rds/src/api/engines/",
+    "services/rds/src/api/proxy/proxies.rs",
+    "services/rds/src/api/recorded.rs",
+    "services/rds/src/offerings/versions.rs",
+];
+
 /// Checks every file of the crates but their tests.
 pub(crate) fn check(tree: &Tree, report: &mut Report) {
     for file in tree
@@ -41,8 +88,12 @@ pub(crate) fn check(tree: &Tree, report: &mut Report) {
         if allowed.any(|path| file.path.starts_with(path)) {
             continue;
         }
+        let is_adapter = ADAPTERS
+            .iter()
+            .any(|path| file.path["crates/".len()..].starts_with(path));
         if let Some(name) = NAMES
             .iter()
+            .chain(INDIRECT.iter().filter(|_| !is_adapter))
             .find(|name| file.product_lines().any(|line| line.contains(**name)))
         {
             report.error(
@@ -70,5 +121,23 @@ mod tests {
         let mut report = Report::default();
         check(&tree, &mut report);
         assert_eq!(report.errors().len(), 1, "{report}");
+    }
+
+    #[test]
+    fn an_adapter_may_name_a_dialect_but_no_program() {
+        let adapter = "crates/services/data-api/src/a.rs";
+        for (path, text, errors) in [
+            (adapter, "Dialect::Mysql", 0),
+            (adapter, "Program::Mysql", 1),
+            (
+                "crates/services/rds/src/agent/steps.rs",
+                "Dialect::Mysql",
+                1,
+            ),
+        ] {
+            let mut report = Report::default();
+            check(&Tree::of(&[(path, text)]), &mut report);
+            assert_eq!(report.errors().len(), errors, "{report}");
+        }
     }
 }
