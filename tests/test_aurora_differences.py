@@ -1,4 +1,4 @@
-"""Where Aurora differs from the stock engines, a cluster does too, or docs/reference/compatibility.md says that it does not."""
+"""Where Aurora differs from the stock engines, a cluster does too, or docs/reference/compatibility.md says why not."""
 
 import os
 import tomllib

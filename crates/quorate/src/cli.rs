@@ -109,6 +109,7 @@ enum Command {
     /// List the engines that this host runs, and add others of any version
     Engine(EngineArgs),
     /// Show which parameters of RDS's and ElastiCache's calls take effect, are only stored, or are refused
+    #[command(visible_alias = "parameters")]
     Members(MembersArgs),
     /// Show a DB instance's load by wait and statement, and who blocks whom
     Top(TopArgs),

@@ -7,7 +7,7 @@
 use std::io;
 
 use crate::bytes::Bytes;
-use crate::derive::{self, View};
+use crate::derive::{self, ItemView};
 use crate::effect::{Effect, OutboxEntry, Outcome, WriteEffect};
 use crate::error::StoreError;
 use crate::layout::{self, Space};
@@ -74,13 +74,13 @@ impl Work<'_> {
                     return Ok(Outcome::Refused);
                 }
                 let mut described = Described::clone(&self.described);
-                let expiry_moves = described.spec.ttl_attribute != ttl_attribute;
+                let is_ttl_changed = described.spec.ttl_attribute != ttl_attribute;
                 described.spec.global_indexes = global_indexes;
                 described.spec.ttl_attribute = ttl_attribute;
                 described.revision += 1;
                 self.describe(described);
-                if expiry_moves {
-                    self.index_expiry()?;
+                if is_ttl_changed {
+                    self.index_ttl()?;
                 }
                 Ok(Outcome::Applied)
             }
@@ -119,7 +119,7 @@ impl Work<'_> {
         self.write_collection(&write)?;
         let table = self.spec().table;
         if let Some(expiry) = write.old_expiry {
-            self.remove(layout::expiry_row(table, expiry, &write.key.0));
+            self.remove(layout::ttl_row(table, expiry, &write.key.0));
         }
         if !self.spec().local_indexes.is_empty()
             || !write.global.is_empty()
@@ -198,7 +198,7 @@ impl Work<'_> {
             .as_ref()
             .and_then(|record| derive::expiry(self.spec(), &record.item))
         {
-            let row = layout::expiry_row(self.spec().table, expiry, &write.key.0);
+            let row = layout::ttl_row(self.spec().table, expiry, &write.key.0);
             self.put(row, Vec::new());
         }
         Ok(())
@@ -227,7 +227,7 @@ impl Work<'_> {
             let Some(key) = derive::local_key(index, write.position(), &parts, &record.item) else {
                 return Err(StoreError::Damaged("effect"));
             };
-            let row = View::local(spec, index).row(record);
+            let row = ItemView::local(spec, index).row(record);
             self.put(layout::row(spec.table, space, &key), row);
         }
         Ok(())
@@ -240,7 +240,7 @@ impl Work<'_> {
             return;
         };
         if let Some(row) = derive::global_key(&described.spec, index, &record.item) {
-            let image = View::global(&described.spec, index).row(record);
+            let image = ItemView::global(&described.spec, index).row(record);
             let place = (index.id, record.version, base_position);
             self.send(place, Bytes(row), Some(Bytes(image)));
         }

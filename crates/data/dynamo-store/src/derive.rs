@@ -7,23 +7,23 @@ use crate::record::{self, Record};
 use crate::spec::{GlobalIndex, IndexProjection, LocalIndex, PartitionSpec, row_key};
 
 /// An index's projection of items.
-pub(crate) struct View<'a> {
+pub(crate) struct ItemView<'a> {
     projection: &'a IndexProjection,
     keys: Vec<&'a str>,
 }
 
-impl<'a> View<'a> {
-    pub(crate) fn local(spec: &'a PartitionSpec, index: &'a LocalIndex) -> View<'a> {
+impl<'a> ItemView<'a> {
+    pub(crate) fn local(spec: &'a PartitionSpec, index: &'a LocalIndex) -> ItemView<'a> {
         let table = spec.schema.attributes().map(|(name, _)| name);
-        View {
+        ItemView {
             projection: &index.projection,
             keys: table.chain([index.range.0.as_str()]).collect(),
         }
     }
 
-    pub(crate) fn global(spec: &'a PartitionSpec, index: &'a GlobalIndex) -> View<'a> {
+    pub(crate) fn global(spec: &'a PartitionSpec, index: &'a GlobalIndex) -> ItemView<'a> {
         let names = |schema: &'a KeySchema| schema.attributes().map(|(name, _)| name);
-        View {
+        ItemView {
             projection: &index.projection,
             keys: names(&spec.schema).chain(names(&index.schema)).collect(),
         }

@@ -202,7 +202,7 @@ impl Effect {
 
     /// Whether this is a TTL deletion.
     #[must_use]
-    pub fn is_expiry(&self) -> bool {
+    pub fn is_ttl_deletion(&self) -> bool {
         matches!(self, Effect::Write(write) if write.by_service)
     }
 }

@@ -9,7 +9,7 @@ use quorate_dynamo_lang::{EncodedKey, Item, item_bytes, key_codec};
 
 use crate::bytes::Bytes;
 use crate::changes::Image;
-use crate::derive::{self, View};
+use crate::derive::{self, ItemView};
 use crate::effect::{Effect, RowChange, WriteEffect};
 use crate::error::{ReadError, StoreError, WriteError};
 use crate::latch::Latch;
@@ -304,7 +304,7 @@ impl Evaluation<'_> {
         };
         let mut local = Vec::new();
         for index in &spec.local_indexes {
-            let view = View::local(spec, index);
+            let view = ItemView::local(spec, index);
             let position = key.position();
             let row = |item: &Item| derive::local_key(index, position, parts, item);
             local.extend(rows.change(index.id, true, &view, row));
@@ -312,7 +312,7 @@ impl Evaluation<'_> {
         let local_delta = rows.delta;
         let mut global = Vec::new();
         for index in &spec.global_indexes {
-            let view = View::global(spec, index);
+            let view = ItemView::global(spec, index);
             let row = |item: &Item| derive::global_key(spec, index, item);
             global.extend(rows.change(index.id, false, &view, row));
         }
@@ -386,7 +386,7 @@ impl IndexRows<'_> {
         &mut self,
         index: u16,
         local: bool,
-        view: &View<'_>,
+        view: &ItemView<'_>,
         row: impl Fn(&Item) -> Option<Vec<u8>>,
     ) -> Option<RowChange> {
         let old = self.old.and_then(|item| row(item).zip(Some(item)));

@@ -98,7 +98,7 @@ pub(crate) fn row(table: TableKey, kind: Space, key: &[u8]) -> Vec<u8> {
 }
 
 /// The key of the TTL index row for the item of `key`.
-pub(crate) fn expiry_row(table: TableKey, expiry_s: u64, key: &[u8]) -> Vec<u8> {
+pub(crate) fn ttl_row(table: TableKey, expiry_s: u64, key: &[u8]) -> Vec<u8> {
     let mut out = space(table, Space::Expiry);
     out.extend_from_slice(&expiry_s.to_be_bytes());
     out.extend_from_slice(key);

@@ -149,7 +149,7 @@ pub(crate) fn start_row(
 pub(crate) struct Reader<'a> {
     pub(crate) inner: &'a Inner,
     pub(crate) state: &'a State,
-    pub(crate) moment: &'a Snapshot,
+    pub(crate) db_snapshot: &'a Snapshot,
     pub(crate) index: IndexRef,
     pub(crate) wanted: &'a Wanted,
 }
@@ -172,7 +172,7 @@ impl Reader<'_> {
                 Some(key) => (read.start, rows.end) = (key.to_vec(), key.to_vec()),
                 None => {}
             }
-            let found = self.moment.range(&shared.rows, read);
+            let found = self.db_snapshot.range(&shared.rows, read);
             match forward {
                 true => self.fill(&mut page, found)?,
                 false => self.fill(&mut page, found.rev())?,
@@ -247,7 +247,7 @@ impl Reader<'_> {
         let row = layout::row(spec.table, Space::Items, &key.0);
         let found = self
             .inner
-            .found(self.moment.get(&self.inner.shared.rows, row))?;
+            .found(self.db_snapshot.get(&self.inner.shared.rows, row))?;
         let found = self
             .inner
             .sound(found.ok_or(StoreError::Damaged("index row")))?;

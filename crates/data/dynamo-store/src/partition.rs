@@ -307,9 +307,9 @@ impl Partition {
         let key = inner.own_key(&state, key)?;
         let table = state.spec().table;
         let rows = &inner.shared.rows;
-        let moment = inner.shared.db.snapshot();
-        let stored = moment.get(rows, layout::row(table, Space::Items, &key.0));
-        let locked = moment.get(rows, layout::row(table, Space::Locks, &key.0));
+        let db_snapshot = inner.shared.db.snapshot();
+        let stored = db_snapshot.get(rows, layout::row(table, Space::Items, &key.0));
+        let locked = db_snapshot.get(rows, layout::row(table, Space::Locks, &key.0));
         let record = inner.found(stored)?;
         let record = record.map(|bytes| inner.sound(record::decode_record(&bytes)));
         let locked = inner.found(locked)?;

@@ -23,19 +23,19 @@ pub(crate) fn bounds(spec: &PartitionSpec, range: HashRange) -> Vec<(Vec<u8>, Ve
 /// Calls `each` with every row of the range, from one snapshot. The TTL index is ordered by time, so all of it is scanned.
 pub(crate) fn for_each(
     shared: &Shared,
-    moment: &Snapshot,
+    db_snapshot: &Snapshot,
     spec: &PartitionSpec,
     range: HashRange,
     mut each: impl FnMut(&[u8], &[u8]) -> Result<(), StoreError>,
 ) -> Result<(), StoreError> {
     for (from, to) in bounds(spec, range) {
-        for row in moment.range(&shared.rows, from..to) {
+        for row in db_snapshot.range(&shared.rows, from..to) {
             let (key, value) = row.into_inner()?;
             each(&key, &value)?;
         }
     }
     let prefix = layout::space(spec.table, Space::Expiry);
-    for row in moment.prefix(&shared.rows, &prefix) {
+    for row in db_snapshot.prefix(&shared.rows, &prefix) {
         let (key, value) = row.into_inner()?;
         let position = position_of(&key[(prefix.len() + 8).min(key.len())..]);
         if position.is_some_and(|position| range.contains(position)) {
@@ -51,9 +51,9 @@ pub(crate) fn remove_range(
     spec: &PartitionSpec,
     range: HashRange,
 ) -> Result<(), StoreError> {
-    let moment = shared.db.snapshot();
+    let db_snapshot = shared.db.snapshot();
     let mut batch = shared.db.batch();
-    for_each(shared, &moment, spec, range, |key, _| {
+    for_each(shared, &db_snapshot, spec, range, |key, _| {
         batch.remove(&shared.rows, key);
         shared.dead.note_removed(1);
         if batch.len() >= BATCH_ROWS {

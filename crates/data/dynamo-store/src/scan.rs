@@ -46,11 +46,11 @@ impl Partition {
         if range.first > range.last || from >= to {
             return Ok(Page::default());
         }
-        let moment = inner.shared.db.snapshot();
+        let db_snapshot = inner.shared.db.snapshot();
         let reader = Reader {
             inner,
             state: &state,
-            moment: &moment,
+            db_snapshot: &db_snapshot,
             index: plan.index,
             wanted: &plan.wanted,
         };

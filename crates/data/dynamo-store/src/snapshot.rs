@@ -44,7 +44,7 @@ impl Partition {
     /// When the store or the writer fails.
     pub fn write_snapshot(&self, to: &mut dyn Write) -> io::Result<Vec<u8>> {
         let inner = &self.inner;
-        let (state, moment) = {
+        let (state, db_snapshot) = {
             let _one = inner.applying();
             (inner.serving()?, inner.shared.db.snapshot())
         };
@@ -63,7 +63,7 @@ impl Partition {
         ])?;
         out.frame = record::encode(&(&*state.described, &state.head));
         out.end_frame()?;
-        write_rows(inner, &state, &moment, &mut out)?;
+        write_rows(inner, &state, &db_snapshot, &mut out)?;
         out.end_frame()?;
         out.write(&0_u32.to_be_bytes())?;
         let sum = out.sum.digest();
@@ -107,19 +107,23 @@ impl Partition {
 fn write_rows(
     inner: &Inner,
     state: &State,
-    moment: &Snapshot,
+    db_snapshot: &Snapshot,
     out: &mut Sink<'_>,
 ) -> Result<(), StoreError> {
     for prefix in range_rows::own_prefixes(inner.id) {
-        for row in moment.prefix(&inner.shared.rows, prefix) {
+        for row in db_snapshot.prefix(&inner.shared.rows, prefix) {
             let (key, value) = row.into_inner()?;
             out.row(&key, &value)?;
         }
     }
     let spec = state.spec();
-    range_rows::for_each(&inner.shared, moment, spec, spec.range, |key, value| {
-        out.row(key, value)
-    })
+    range_rows::for_each(
+        &inner.shared,
+        db_snapshot,
+        spec,
+        spec.range,
+        |key, value| out.row(key, value),
+    )
 }
 
 /// Writes frames and checksums all bytes.

@@ -35,10 +35,10 @@ impl Partition {
     pub fn plan_split(&self) -> Result<Option<SplitPlan>, StoreError> {
         let state = self.inner.serving()?;
         let spec = state.spec();
-        let moment = self.inner.shared.db.snapshot();
+        let db_snapshot = self.inner.shared.db.snapshot();
         let (from, to) = layout::positions(spec.table, Space::Items, spec.range);
         let prefix = layout::space(spec.table, Space::Items).len();
-        let rows = || moment.range(&self.inner.shared.rows, from.clone()..to.clone());
+        let rows = || db_snapshot.range(&self.inner.shared.rows, from.clone()..to.clone());
         let read = |row: Guard<'_>| -> Result<(u64, u64), StoreError> {
             let (key, value) = row.into_inner()?;
             let position = position_of(key.get(prefix..).unwrap_or_default());
@@ -78,7 +78,7 @@ impl Partition {
     pub fn measure_split(&self, at: u64) -> Result<SplitPlan, StoreError> {
         let state = self.inner.serving()?;
         let spec = state.spec();
-        let moment = self.inner.shared.db.snapshot();
+        let db_snapshot = self.inner.shared.db.snapshot();
         let upper = HashRange {
             first: at,
             last: spec.range.last,
@@ -86,7 +86,7 @@ impl Partition {
         let (from, to) = layout::positions(spec.table, Space::Items, upper);
         let mut right_items = 0_u64;
         let mut right_bytes = 0_u64;
-        for row in moment.range(&self.inner.shared.rows, from..to) {
+        for row in db_snapshot.range(&self.inner.shared.rows, from..to) {
             let (_, value) = row.into_inner()?;
             let record = self.inner.sound(record::decode_record(&value))?;
             right_items += 1;

@@ -26,8 +26,8 @@ impl Partition {
         if spec.ttl_attribute.is_none() {
             return Ok(Vec::new());
         }
-        let from = layout::expiry_row(spec.table, now_s.saturating_sub(PAST_S_MAX), &[]);
-        let to = layout::expiry_row(spec.table, now_s, &[]);
+        let from = layout::ttl_row(spec.table, now_s.saturating_sub(PAST_S_MAX), &[]);
+        let to = layout::ttl_row(spec.table, now_s, &[]);
         let key_start = to.len();
         let mut keys = Vec::new();
         for row in self.inner.shared.rows.range(from..to) {
@@ -47,7 +47,7 @@ impl Partition {
 
 impl Work<'_> {
     /// Rebuilds the TTL index after the TTL attribute has changed.
-    pub(crate) fn index_expiry(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn index_ttl(&mut self) -> Result<(), StoreError> {
         let table = self.spec().table;
         let range = self.spec().range;
         let prefix = layout::space(table, Space::Expiry);
@@ -66,7 +66,7 @@ impl Work<'_> {
             let record = record::decode_record(&value)?;
             if let Some(expiry) = derive::expiry(self.spec(), &record.item) {
                 let key = row.get(start..).unwrap_or_default();
-                self.put(layout::expiry_row(table, expiry, key), Vec::new());
+                self.put(layout::ttl_row(table, expiry, key), Vec::new());
             }
         }
         Ok(())

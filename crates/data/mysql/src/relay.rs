@@ -42,7 +42,7 @@ pub struct BinlogFile {
 #[derive(Debug, Clone)]
 pub(crate) enum Until {
     /// At a point in time; without one, at the log's end.
-    Moment(Option<UnixMillis>),
+    PointInTime(Option<UnixMillis>),
     /// Before the first transaction that is not in the set.
     Seen(GtidSet),
 }
@@ -71,7 +71,7 @@ pub(crate) struct Relay {
 enum Left {
     ForNextFile,
     ForNextLeg,
-    AtMoment,
+    AtTargetTime,
 }
 
 impl Relay {
@@ -84,7 +84,7 @@ impl Relay {
         until: Until,
     ) -> io::Result<Relay> {
         let (to, seen) = match until {
-            Until::Moment(to) => (to, None),
+            Until::PointInTime(to) => (to, None),
             Until::Seen(seen) => (None, Some(seen)),
         };
         let mut relay = Relay {
@@ -116,7 +116,7 @@ impl Relay {
                 match left {
                     Left::ForNextFile => {}
                     Left::ForNextLeg => break,
-                    Left::AtMoment => return Ok(relay),
+                    Left::AtTargetTime => return Ok(relay),
                 }
             }
         }
@@ -154,7 +154,7 @@ impl Relay {
                     } else if of_next_file.is_some_and(lacks) {
                         break Left::ForNextFile;
                     } else if is_wanted && (is_late || self.seen.as_ref().is_some_and(lacks)) {
-                        break Left::AtMoment;
+                        break Left::AtTargetTime;
                     } else if is_wanted {
                         if !has_any && begun.server != ONE_SEQUENCE {
                             // Without it MySQL 8.4 removes a last file that begins with a change outside InnoDB, as if torn.

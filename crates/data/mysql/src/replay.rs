@@ -80,7 +80,7 @@ impl MysqlServer {
         legs: Vec<BinlogLeg>,
         to: Option<UnixMillis>,
     ) -> Result<(), EngineError> {
-        self.replay_until(config, admin_password, legs, Until::Moment(to))
+        self.replay_until(config, admin_password, legs, Until::PointInTime(to))
             .await
     }
 

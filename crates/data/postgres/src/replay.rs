@@ -157,8 +157,8 @@ fn backup_start(label: &str) -> Option<WalPosition> {
 }
 
 /// Formats a timestamp for the server's configuration.
-fn timestamp(moment: UnixMillis) -> String {
-    let text = moment.to_iso8601().replace('T', " ");
+fn timestamp(at: UnixMillis) -> String {
+    let text = at.to_iso8601().replace('T', " ");
     format!("{}+00", text.trim_end_matches('Z'))
 }
 
@@ -219,8 +219,8 @@ mod tests {
 
     #[test]
     fn a_moment_is_written_as_the_configuration_has_it() {
-        let moment = UnixMillis::from_iso8601("2026-11-24T10:00:07.25Z").unwrap();
-        assert_eq!(timestamp(moment), "2026-11-24 10:00:07.250+00");
+        let at = UnixMillis::from_iso8601("2026-11-24T10:00:07.25Z").unwrap();
+        assert_eq!(timestamp(at), "2026-11-24 10:00:07.250+00");
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub async fn server_time(client: &Client) -> Result<String, EngineError> {
 ///
 /// # Errors
 /// [`EngineError::Sql`].
-pub async fn end_writes_before(client: &Client, moment: &str) -> Result<(), EngineError> {
+pub async fn end_writes_before(client: &Client, timestamp: &str) -> Result<(), EngineError> {
     // A cancel does nothing to a transaction that waits for its client.
     const QUERY: &str = "
         SELECT CASE WHEN state = 'active' THEN pg_cancel_backend(pid) ELSE pg_terminate_backend(pid) END
@@ -37,7 +37,12 @@ pub async fn end_writes_before(client: &Client, moment: &str) -> Result<(), Engi
          WHERE backend_type = 'client backend' AND usename <> ALL ($1) AND backend_xid IS NOT NULL
            AND xact_start < $2::text::timestamptz AND lower(wait_event) IS DISTINCT FROM 'syncrep'";
     let own = [ADMIN_ROLE, REPLICATION_ROLE].as_slice();
-    ask(client, "end the clients' writes", QUERY, &[&own, &moment])
-        .await
-        .map(drop)
+    ask(
+        client,
+        "end the clients' writes",
+        QUERY,
+        &[&own, &timestamp],
+    )
+    .await
+    .map(drop)
 }

@@ -88,6 +88,7 @@ pub struct Config {
     /// Further files and folders that the host's engines may read, such as libraries outside of their installation.
     pub engine_read_paths: Vec<PathBuf>,
     /// Whether requests for encrypted databases and caches are refused while a node's file system cannot encrypt their files.
+    #[serde(alias = "require_encrypted_storage")]
     pub require_sealed_storage: bool,
     /// Folders with PostgreSQL's programs, besides Debian's and PATH.
     pub postgres_bin_dirs: Vec<PathBuf>,

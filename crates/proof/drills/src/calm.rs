@@ -224,12 +224,12 @@ fn ms(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-type Told = (String, Requests, Vec<(u64, String)>);
+type ClientOutcome = (String, Requests, Vec<(u64, String)>);
 
 /// A client for each resource.
 struct Clients {
     stop: watch::Sender<bool>,
-    working: JoinSet<Told>,
+    working: JoinSet<ClientOutcome>,
 }
 
 impl Clients {

@@ -18,7 +18,7 @@ pub use report::DynamoDbVerdict;
 pub use table::{DrillTable, Freshness, Reply};
 
 use clients::Clients;
-use report::Moments;
+use report::TableFaultTimes;
 
 /// Time between two attempts to read the ledger back.
 const READ_AGAIN: Duration = Duration::from_millis(500);
@@ -111,13 +111,17 @@ async fn drill_on(
     note(&clients, String::from("the clients stop"));
     let history = clients.stop().await;
     let rows = read_back(table.as_ref()).await?;
-    let moments = Moments {
+    let fault_times = TableFaultTimes {
         begun_us,
         injected_us,
         end_us,
     };
     Ok(DynamoDbVerdict::new(
-        drill, &history, &rows, moments, timeline,
+        drill,
+        &history,
+        &rows,
+        fault_times,
+        timeline,
     ))
 }
 

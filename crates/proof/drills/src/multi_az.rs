@@ -16,7 +16,7 @@ use crate::mysql::MysqlLedger;
 use crate::postgres::PostgresLedger;
 use crate::region::{DrillInstance, DrillRegion, InstanceState};
 use crate::target::DrillEngine;
-use crate::verdict::{DrillVerdict, Moments};
+use crate::verdict::{DrillVerdict, FaultTimes};
 use crate::workload::{Ledger, Workload, WorkloadConfig};
 use story::Story;
 
@@ -122,8 +122,8 @@ async fn drill_on(
         .primary_zone
         .context("a steady instance has a primary")?;
 
-    let moments = inject(faults, drill, &zone, id, &workload, &mut story).await?;
-    let resumed = await_writes(region, id, drill, moments, &workload, &mut story).await;
+    let fault_times = inject(faults, drill, &zone, id, &workload, &mut story).await?;
+    let resumed = await_writes(region, id, drill, fault_times, &workload, &mut story).await;
     if resumed {
         tokio::time::sleep(drill.away).await;
     }
@@ -146,9 +146,9 @@ async fn drill_on(
         story.note(&workload, "the standby is in sync again");
     }
     tokio::time::sleep(drill.undisturbed).await;
-    let moments = Moments {
+    let fault_times = FaultTimes {
         end_us: workload.now_us(),
-        ..moments
+        ..fault_times
     };
     story.note(&workload, "clients stop");
     let history = workload.stop().await;
@@ -161,7 +161,7 @@ async fn drill_on(
         drill,
         &history,
         counted,
-        moments,
+        fault_times,
         story.lines(),
     ))
 }
@@ -173,7 +173,7 @@ async fn inject(
     id: &str,
     workload: &Workload,
     story: &mut Story<'_>,
-) -> anyhow::Result<Moments> {
+) -> anyhow::Result<FaultTimes> {
     let begun_us = workload.now_us();
     faults
         .inject(drill.fault, zone, id)
@@ -184,7 +184,7 @@ async fn inject(
         begun_us,
         &format!("{} in {zone}, the primary's zone", drill.fault),
     );
-    Ok(Moments {
+    Ok(FaultTimes {
         begun_us,
         injected_us,
         end_us: injected_us,
@@ -196,7 +196,7 @@ async fn await_writes(
     region: &dyn DrillRegion,
     id: &str,
     drill: &MultiAzDrill,
-    moments: Moments,
+    fault_times: FaultTimes,
     workload: &Workload,
     story: &mut Story<'_>,
 ) -> bool {
@@ -209,7 +209,7 @@ async fn await_writes(
         }
     };
     let resumed = tokio::select! {
-        resumed = workload.acknowledged_since(moments.injected_us, drill.resume_within) => resumed,
+        resumed = workload.acknowledged_since(fault_times.injected_us, drill.resume_within) => resumed,
         () = watch => false,
     };
     let said = if resumed {

@@ -25,7 +25,7 @@ pub(crate) type Tell = dyn Fn(u64, &str) + Send + Sync;
 
 /// The timestamps of a drill's phases, on the history's clock.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Moments {
+pub(crate) struct FaultTimes {
     /// The fault began to be injected: times are measured from here.
     pub(crate) begun_us: u64,
     /// The fault was there: only writes begun after this show that it is overcome.
@@ -73,14 +73,14 @@ impl DrillVerdict {
         drill: &MultiAzDrill,
         history: &History,
         ledger: LedgerVerdict,
-        moments: Moments,
+        fault_times: FaultTimes,
         timeline: Vec<(u64, String)>,
     ) -> DrillVerdict {
-        let first = first_acknowledged_after(history, moments.injected_us);
+        let first = first_acknowledged_after(history, fault_times.injected_us);
         let gap = longest_gap(
             history,
-            moments.begun_us,
-            moments.end_us.max(moments.begun_us),
+            fault_times.begun_us,
+            fault_times.end_us.max(fault_times.begun_us),
         );
         DrillVerdict {
             instance: instance.to_owned(),
@@ -93,7 +93,7 @@ impl DrillVerdict {
             unknown_present: ledger.unknown_present,
             failed: ledger.failed,
             longest_gap_ms: gap.length_us() / 1_000,
-            fault_to_first_ack_ms: first.map(|at| (at - moments.begun_us) / 1_000),
+            fault_to_first_ack_ms: first.map(|at| (at - fault_times.begun_us) / 1_000),
             timeline,
             ledger,
         }
@@ -198,7 +198,7 @@ mod tests {
         let rows: Vec<WriteId> = rows.iter().copied().map(WriteId).collect();
         let ledger = check_ledger(&history, &rows);
         let timeline = vec![(100, String::from("us-east-1a killed"))];
-        let moments = Moments {
+        let fault_times = FaultTimes {
             begun_us: 100_000,
             injected_us: 100_000,
             end_us: 4_000_000,
@@ -208,7 +208,7 @@ mod tests {
             &MultiAzDrill::default(),
             &history,
             ledger,
-            moments,
+            fault_times,
             timeline,
         )
     }

@@ -62,7 +62,7 @@ fn one_seed() {
     assert!(ran.breaches.is_empty(), "seed {seed}: promises were broken");
 }
 
-struct Told {
+struct RunSummary {
     seed: u64,
     kept: bool,
     /// A one-line summary of the run.
@@ -71,7 +71,7 @@ struct Told {
     all: String,
 }
 
-impl Told {
+impl RunSummary {
     fn figure(&self, name: &str) -> u64 {
         let mut words = self.ran.split_whitespace();
         let value = words.find(|word| *word == name).and_then(|_| words.next());
@@ -94,14 +94,14 @@ fn begin(seed: u64, broken: &str) -> (u64, Child) {
     (seed, child)
 }
 
-fn end((seed, child): (u64, Child)) -> Told {
+fn end((seed, child): (u64, Child)) -> RunSummary {
     let output = child.wait_with_output().expect("the process ends");
     let all = String::from_utf8_lossy(&output.stderr).into_owned();
     let lines = |head: &str| -> Vec<String> {
         let told = all.lines().filter_map(|line| line.strip_prefix(head));
         told.map(str::to_owned).collect()
     };
-    Told {
+    RunSummary {
         seed,
         kept: output.status.success(),
         ran: lines("RAN ").pop().unwrap_or_default(),
@@ -114,7 +114,7 @@ fn end((seed, child): (u64, Child)) -> Told {
 fn run_seeds(
     seeds: impl Iterator<Item = u64>,
     broken: &str,
-    mut enough: impl FnMut(&Told) -> bool,
+    mut enough: impl FnMut(&RunSummary) -> bool,
 ) {
     let at_a_time = std::thread::available_parallelism().map_or(1, usize::from);
     let mut running = std::collections::VecDeque::new();

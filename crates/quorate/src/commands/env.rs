@@ -36,8 +36,12 @@ aws() { echo 'aws was not run, because `quorate env` has failed. Run that again,
 false"#;
 
 /// The provider's names of our services, and of those that stacks with databases mostly have.
-const TERRAFORM_SERVICES: &str = "apigateway apigatewayv2 appautoscaling autoscaling cloudwatch dynamodb ec2 ecr ecs eks elasticache elbv2 events \
-    firehose fis iam kinesis kms lambda logs rds route53 s3 secretsmanager sns sqs ssm sts";
+#[rustfmt::skip]
+const TERRAFORM_SERVICES: &[&str] = &[
+    "apigateway", "apigatewayv2", "appautoscaling", "autoscaling", "cloudwatch", "dynamodb", "ec2", "ecr", "ecs", "eks",
+    "elasticache", "elbv2", "events", "firehose", "fis", "iam", "kinesis", "kms", "lambda", "logs", "rds", "route53", "s3",
+    "secretsmanager", "sns", "sqs", "ssm", "sts",
+];
 
 /// Prints shell exports and a function that the plain `aws` command goes through, or Terraform's provider block.
 pub(crate) async fn env(args: &EnvArgs) -> anyhow::Result<()> {
@@ -109,7 +113,7 @@ fn provider_block(
         secret_access_key,
     } = credentials;
     let endpoints: String = TERRAFORM_SERVICES
-        .split(' ')
+        .iter()
         .map(|service| format!("    {service:<14} = \"{url}\"\n"))
         .collect();
     let trust = bundle

@@ -50,15 +50,15 @@ pub(crate) fn follow_outages(
 }
 
 async fn follow(mut switch: PowerSwitch, view: View, zone: ZoneName, stop: CancellationToken) {
-    let mut bell = view.subscribe();
+    let mut wakeup = view.subscribe();
     loop {
-        bell.mark_unchanged();
+        wakeup.mark_unchanged();
         match switch.ordered(&view, &zone) {
             Ok(ordered) => switch.hold(ordered).await,
             Err(error) => tracing::warn!(%error, "the outages of experiments cannot be read"),
         }
         tokio::select! {
-            _ = bell.changed() => {}
+            _ = wakeup.changed() => {}
             () = tokio::time::sleep(FREEZE_EVERY), if !switch.held.is_empty() => {}
             () = stop.cancelled() => return switch.hold(BTreeMap::new()).await,
         }

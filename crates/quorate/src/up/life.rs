@@ -224,14 +224,14 @@ pub(crate) async fn give_key(layout: &Layout, region: &GatewayRegion) -> anyhow:
 async fn hosts_known(region: &GatewayRegion) {
     let view = region.remote.catalog().view().clone();
     let nodes = region.identity.map.nodes.len();
-    let mut bell = view.subscribe();
+    let mut wakeup = view.subscribe();
     let all = async {
         while view.list::<Host>().is_ok_and(|hosts| hosts.len() < nodes)
             || view
                 .list::<CacheHost>()
                 .is_ok_and(|hosts| hosts.len() < nodes)
         {
-            if bell.changed().await.is_err() {
+            if wakeup.changed().await.is_err() {
                 return;
             }
         }

@@ -77,7 +77,7 @@ pub trait Controller: Send {
 /// [`Replica::monitor_sessions`] has to run too.
 pub async fn run_controller(replica: Arc<Replica>, controller: impl Controller) {
     let view = replica.catalog().view().clone();
-    let mut bell = view.subscribe();
+    let mut wakeup = view.subscribe();
     let mut inputs = view.watch(&[controller.inputs(), vec![key_of::<AwaitedNodes>("")]].concat());
     let mut passes = Passes {
         replica: &replica,
@@ -89,7 +89,7 @@ pub async fn run_controller(replica: Arc<Replica>, controller: impl Controller) 
     let mut urgent = replica.watch_urgent();
     let mut busy_at = Instant::now();
     loop {
-        bell.mark_unchanged();
+        wakeup.mark_unchanged();
         inputs.mark_unchanged();
         let Ok(Some(seen)) = urgent
             .wait_for(Option::is_some)
@@ -111,7 +111,7 @@ pub async fn run_controller(replica: Arc<Replica>, controller: impl Controller) 
             let rest = passes.controller.rest();
             let routine = async {
                 tokio::select! {
-                    _ = bell.changed() => {}
+                    _ = wakeup.changed() => {}
                     () = replica.reported(), if rest <= REPORTS_MATTER_BELOW => {}
                     () = tokio::time::sleep(rest) => {}
                 }
@@ -124,7 +124,7 @@ pub async fn run_controller(replica: Arc<Replica>, controller: impl Controller) 
                 _ = inputs.changed() => {}
             }
             busy_at = Instant::now();
-            bell.mark_changed();
+            wakeup.mark_changed();
             passes.run(passes.view.changed_since(passes.seen)).await;
         }
     }

@@ -76,10 +76,10 @@ pub type OnEnd = Arc<dyn Fn(&NodeId) + Send + Sync>;
 
 /// Watches all other nodes for a voter, until the future is dropped.
 pub async fn watch_deaths(replica: Arc<Replica>, caller: Arc<Caller>, on_end: OnEnd) {
-    let mut bell = replica.view().watch(&[key_of::<NodeRecord>("")]);
+    let mut wakeup = replica.view().watch(&[key_of::<NodeRecord>("")]);
     let mut watched: BTreeMap<(NodeId, SocketAddr), Watch> = BTreeMap::new();
     loop {
-        bell.borrow_and_update();
+        wakeup.borrow_and_update();
         match replica.view().list::<NodeRecord>() {
             Ok(nodes) => {
                 let nodes = nodes.into_iter();
@@ -101,7 +101,7 @@ pub async fn watch_deaths(replica: Arc<Replica>, caller: Arc<Caller>, on_end: On
                 tracing::error!(%error, "the list of nodes cannot be read: the watched nodes stay the same")
             }
         }
-        if bell.changed().await.is_err() {
+        if wakeup.changed().await.is_err() {
             return;
         }
     }

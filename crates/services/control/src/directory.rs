@@ -18,7 +18,7 @@ impl Record for Directory {
 
 /// Has a process learn each change of the directory, until the future is dropped.
 pub async fn follow_directory(view: View, known: KnownDirectory) {
-    let mut bell = view.watch(&[key_of::<Directory>(DIRECTORY_ID)]);
+    let mut wakeup = view.watch(&[key_of::<Directory>(DIRECTORY_ID)]);
     loop {
         match view.read::<Directory>(DIRECTORY_ID) {
             Ok(Some(stored)) => {
@@ -29,7 +29,7 @@ pub async fn follow_directory(view: View, known: KnownDirectory) {
             Ok(None) => {}
             Err(e) => tracing::error!(error = %e, "the region's directory cannot be read"),
         }
-        if bell.changed().await.is_err() {
+        if wakeup.changed().await.is_err() {
             return;
         }
     }

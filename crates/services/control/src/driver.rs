@@ -72,10 +72,10 @@ pub trait Driven: Send + 'static {
 async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: CancellationToken) {
     let mut counted = None;
     let mut inputs = member.inputs();
-    let mut bell = view.watch(&inputs);
+    let mut wakeup = view.watch(&inputs);
     let mut retry = RETRY_MIN;
     loop {
-        bell.mark_unchanged();
+        wakeup.mark_unchanged();
         let step = tokio::select! {
             biased;
             () = stop.cancelled() => break,
@@ -113,13 +113,13 @@ async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: Canc
         let current = member.inputs();
         if current != inputs {
             inputs = current;
-            bell = view.watch(&inputs);
+            wakeup = view.watch(&inputs);
             // A new input may have changed since the poll.
-            bell.mark_changed();
+            wakeup.mark_changed();
         }
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
-            _ = bell.changed() => {}
+            _ = wakeup.changed() => {}
             () = member.woken(failed) => {}
             () = stop.cancelled() => break,
         }
@@ -142,10 +142,10 @@ pub async fn drive_all<K, D>(
     D: Driven,
 {
     let mut driving: BTreeMap<K, JoinHandle<()>> = BTreeMap::new();
-    let mut bell = view.watch(&[table]);
+    let mut wakeup = view.watch(&[table]);
 
     loop {
-        bell.mark_unchanged();
+        wakeup.mark_unchanged();
         let (ended, running): (BTreeMap<_, _>, _) = driving
             .into_iter()
             .partition(|(_, task)| task.is_finished());
@@ -164,7 +164,7 @@ pub async fn drive_all<K, D>(
             }
         }
         tokio::select! {
-            _ = bell.changed() => {}
+            _ = wakeup.changed() => {}
             () = tokio::time::sleep(GATHER_EVERY.max(polling.idle_period())) => {}
             () = stop.cancelled() => break,
         }

@@ -245,7 +245,7 @@ impl Replica {
     pub async fn monitor_sessions(self: Arc<Self>) {
         /// The session table would treat a longer interval as a pause of this process.
         const POLL_EVERY: Duration = Duration::from_millis(200);
-        let mut bell = self.view().subscribe();
+        let mut wakeup = self.view().subscribe();
         loop {
             let renewed = self.renewed.notified();
             let state = self.urgent_state();
@@ -256,7 +256,7 @@ impl Replica {
                 () = renewed => {}
                 () = tokio::time::sleep_until(self.next_expiry(POLL_EVERY)), if leads => {}
                 // A term begins with an entry of the log.
-                _ = bell.changed(), if !leads => {}
+                _ = wakeup.changed(), if !leads => {}
             }
         }
     }
@@ -340,10 +340,10 @@ impl Replica {
     }
 
     async fn watch_here(&self, question: &WatchQuestion) -> WatchAnswer {
-        let mut bell = self.view().subscribe();
+        let mut wakeup = self.view().subscribe();
         // A timeout just means that nothing changed.
         let _ =
-            tokio::time::timeout(WATCH_WAIT, bell.wait_for(|seen| *seen > question.since)).await;
+            tokio::time::timeout(WATCH_WAIT, wakeup.wait_for(|seen| *seen > question.since)).await;
         self.machine.changes_since(question.since)
     }
 

@@ -23,7 +23,7 @@ pub struct View {
     state: Arc<RwLock<(Store, ChangeLog)>>,
     /// An `Arc<Mirror<R>>` for each `R` that [`View::table`] was asked for.
     tables: Arc<Mutex<HashMap<TypeId, Box<dyn Any + Send>>>>,
-    bell: watch::Sender<Revision>,
+    wakeup: watch::Sender<Revision>,
     watchers: Arc<Watchers>,
 }
 
@@ -32,7 +32,7 @@ impl Default for View {
         View {
             state: Arc::default(),
             tables: Arc::default(),
-            bell: watch::Sender::new(Revision::default()),
+            wakeup: watch::Sender::new(Revision::default()),
             watchers: Arc::default(),
         }
     }
@@ -173,7 +173,7 @@ impl View {
     /// A receiver that changes with each change of the catalog. Mark it seen *before* reading.
     #[must_use]
     pub fn subscribe(&self) -> watch::Receiver<Revision> {
-        self.bell.subscribe()
+        self.wakeup.subscribe()
     }
 
     /// As [`View::subscribe`], for these keys only. A key that ends in `/` stands for all keys below it.
@@ -184,9 +184,9 @@ impl View {
 
     /// Waits until the view holds the change at `revision`.
     pub async fn reach(&self, revision: Revision) {
-        let mut bell = self.subscribe();
+        let mut wakeup = self.subscribe();
         // The sender lives in this view, so the channel cannot close while we wait.
-        let _ = bell.wait_for(|seen| *seen >= revision).await;
+        let _ = wakeup.wait_for(|seen| *seen >= revision).await;
     }
 
     /// A copy of the whole store.
@@ -252,7 +252,7 @@ impl View {
             let (store, log) = &mut *self.state.write().expect("no holder of the lock panics");
             (write(store, log), store.revision())
         };
-        self.bell.send_replace(revision);
+        self.wakeup.send_replace(revision);
         result
     }
 }

@@ -35,7 +35,7 @@ impl Recoverable for Tables {
 
     fn archived(&self, backups: &Draft) -> Result<Vec<Archived>, CatalogError> {
         let row = |Stored { id, record, .. }: Stored<Backup>| {
-            let latest = last_moment(&record)?;
+            let latest = last_point_in_time(&record)?;
             let (earliest, _) = record.window(latest);
             Some(Archived {
                 name: Some(name_of(&record)),
@@ -183,14 +183,15 @@ fn is_users(id: &str, table: &TableRecord) -> bool {
 }
 
 /// A backup's latest restorable time.
-fn last_moment(backup: &Backup) -> Option<UnixMillis> {
+fn last_point_in_time(backup: &Backup) -> Option<UnixMillis> {
     let chain = &backup.chain;
-    let moment = match (&backup.kind, backup.state) {
+    let point_in_time = match (&backup.kind, backup.state) {
         (_, BackupState::Deleting) => return None,
-        (BackupKind::Asked(_), _) | (_, BackupState::Whole) => backup.moment?,
+        (BackupKind::Asked(_), _) | (_, BackupState::Whole) => backup.point_in_time?,
         _ => UnixMillis(chain.end.settled_ms.checked_sub(1)?),
     };
-    (chain.reaches(moment) && chain.base_for(moment).is_some()).then_some(moment)
+    (chain.reaches(point_in_time) && chain.base_for(point_in_time).is_some())
+        .then_some(point_in_time)
 }
 
 fn name_of(backup: &Backup) -> String {
@@ -211,9 +212,9 @@ fn objects_of(backup: &Backup, earliest: UnixMillis) -> Objects {
 
 /// A backup that grows no more. A continuous one keeps its latest restorable state, as when its table is deleted.
 fn closed(mut backup: Backup) -> Backup {
-    backup.moment = last_moment(&backup);
+    backup.point_in_time = last_point_in_time(&backup);
     backup.state = backup
-        .moment
+        .point_in_time
         .map_or(BackupState::Deleting, |_| BackupState::Whole);
     backup.trouble = None;
     if matches!(backup.kind, BackupKind::Continuous(_)) {
@@ -262,8 +263,8 @@ fn renew(
             .map(|backup| backup.kind.clone()),
         since: now,
     };
-    let latest = own().filter_map(|backup| Some((backup, last_moment(backup)?)));
-    let latest = latest.max_by_key(|(_, moment)| *moment);
+    let latest = own().filter_map(|backup| Some((backup, last_point_in_time(backup)?)));
+    let latest = latest.max_by_key(|(_, point_in_time)| *point_in_time);
     (table.status, table.taps) = (TableStatus::Creating, TableTaps::default());
     table
         .global_indexes
@@ -273,10 +274,10 @@ fn renew(
     }
     table.prune_attributes();
     let mut fate = Fate::new(name, Fate::EMPTY);
-    if let Some((backup, moment)) = latest {
-        fate.as_of = Some(moment);
+    if let Some((backup, point_in_time)) = latest {
+        fate.as_of = Some(point_in_time);
         fate.source = format!("backup {}", name_of(backup));
-        fate.objects = objects_of(backup, moment);
+        fate.objects = objects_of(backup, point_in_time);
         let earlier = match table.filling.take() {
             Some(Filling::Restore { resumes, .. }) => resumes,
             _ => None,
@@ -286,7 +287,7 @@ fn renew(
                 region: None,
                 backup: backup.id(),
                 table_name: name.to_owned(),
-                moment,
+                point_in_time,
             },
             to_point_in_time: false,
             trouble: None,

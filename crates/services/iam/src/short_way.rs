@@ -12,7 +12,14 @@ use crate::model::{Entity, Kind, generate_id};
 
 /// A user on this path goes with its last key.
 const PATH: &str = "/quorate-keys/";
-const ITEM_WRITES: &str = "dynamodb:BatchWriteItem dynamodb:ConditionCheckItem dynamodb:DeleteItem dynamodb:PartiQL* dynamodb:PutItem dynamodb:UpdateItem";
+const ITEM_WRITES: &[&str] = &[
+    "dynamodb:BatchWriteItem",
+    "dynamodb:ConditionCheckItem",
+    "dynamodb:DeleteItem",
+    "dynamodb:PartiQL*",
+    "dynamodb:PutItem",
+    "dynamodb:UpdateItem",
+];
 
 /// The permissions of a new key.
 #[derive(Debug, Default)]
@@ -45,7 +52,7 @@ impl Limits {
             Vec::from_iter(
                 READS
                     .iter()
-                    .flat_map(|list| list.split_whitespace())
+                    .flat_map(|list| list.iter().copied())
                     .filter(|action| action.starts_with(prefix)),
             )
         };
@@ -75,7 +82,7 @@ impl Limits {
             )?;
             let arn = format!("arn:aws:dynamodb:*:{account}:table/{table}");
             let mut actions = reads("dynamodb:");
-            actions.extend(ITEM_WRITES.split(' ').filter(|_| !self.is_read_only));
+            actions.extend(ITEM_WRITES.iter().filter(|_| !self.is_read_only));
             statements.push(allow(&actions, &[&arn, &format!("{arn}/*")]));
         }
         if statements.is_empty() {

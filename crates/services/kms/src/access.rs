@@ -52,7 +52,7 @@ impl Access {
         Ok(Arc::new(access))
     }
 
-    pub(crate) fn judged(&self) -> Arc<Policy> {
+    pub(crate) fn evaluated(&self) -> Arc<Policy> {
         self.parsed
             .get_or_init(|| Arc::new(Policy::stored(&self.document(), PolicyKind::Key)))
             .clone()

@@ -50,7 +50,7 @@ fn with_key(view: &View, mut need: Need, key: &Stored<KmsKey>) -> Result<Need, C
             aliases.iter().map(|alias| &alias.id),
         )
         .resource_tags(&key.record.tags)
-        .under(Some(key.record.access.judged())))
+        .under(Some(key.record.access.evaluated())))
 }
 
 pub(crate) fn with_context<'a>(

@@ -175,7 +175,7 @@ impl Partition {
         row: &[u8],
         mut take: impl FnMut(&[u8], &[u8]) -> Result<(), StoreError>,
     ) -> Result<Option<Vec<u8>>, ReadError> {
-        let (state, moment) = {
+        let (state, db_snapshot) = {
             let _one = self.inner.applying();
             (self.inner.serving()?, self.inner.shared.db.snapshot())
         };
@@ -186,7 +186,7 @@ impl Partition {
         let (_, to) = layout::positions(spec.table, Space::Items, spec.range);
         let prefix = layout::space(spec.table, Space::Items).len();
         let mut bytes = 0;
-        for found in moment.range(
+        for found in db_snapshot.range(
             &self.inner.shared.rows,
             layout::row(spec.table, Space::Items, row)..to,
         ) {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use quorate_dynamo_lang::{Item, item_bytes};
 
 use crate::bytes::Bytes;
-use crate::derive::{self, View};
+use crate::derive::{self, ItemView};
 use crate::error::StoreError;
 use crate::layout::{self, Space};
 use crate::record::{self, Record};
@@ -167,7 +167,7 @@ impl Seeds {
             local.add(spec, &key, &record)?;
             for index in &spec.global_indexes {
                 if let Some(key) = derive::global_key(spec, index, &record.item) {
-                    let row = View::global(spec, index).row(&record);
+                    let row = ItemView::global(spec, index).row(&record);
                     *self.bytes.entry(Some(index.id)).or_default() += row.len() as u64;
                     derived.add(super::key_of_index(index.id, &key), row)?;
                 }
@@ -231,7 +231,7 @@ impl LocalRows {
         self.collection.1 += u64::from(record.bytes);
         for index in &spec.local_indexes {
             if let Some(key) = derive::local_key(index, position, &parts, &record.item) {
-                let view = View::local(spec, index);
+                let view = ItemView::local(spec, index);
                 self.collection.1 += view.bytes(&record.item) as u64;
                 let row = layout::row(spec.table, Space::Local(index.id), &key);
                 self.rows.add(row, view.row(record))?;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::bytes::Bytes;
-use crate::derive::{self, View};
+use crate::derive::{self, ItemView};
 use crate::error::{ReadError, StoreError};
 use crate::partition::Partition;
 use crate::record;
@@ -36,7 +36,7 @@ impl Partition {
         let Some(index) = spec.global_index(index) else {
             return Ok(None);
         };
-        let view = View::global(&spec, index);
+        let view = ItemView::global(&spec, index);
         let mut page = IndexRows::default();
         page.next = self.page_from(row, |_, image| {
             let record = record::decode_record(image)?;

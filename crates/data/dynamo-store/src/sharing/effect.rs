@@ -86,12 +86,12 @@ impl Partition {
         versions: &[Version],
         latch: &Latch,
     ) -> Result<(Option<ShareEffect>, Vec<ItemKey>), WriteError> {
-        let moment = self.moment()?;
+        let db_snapshot = self.db_snapshot()?;
         let mut writes = Vec::new();
         let mut left = Vec::new();
         for version in versions {
-            let here = moment.stamp(&version.key)?;
-            if !moment
+            let here = db_snapshot.stamp(&version.key)?;
+            if !db_snapshot
                 .state
                 .head
                 .sharing

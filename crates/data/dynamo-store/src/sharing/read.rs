@@ -127,7 +127,7 @@ impl PartitionSnapshot<'_> {
 }
 
 impl Partition {
-    pub(super) fn moment(&self) -> Result<PartitionSnapshot<'_>, StoreError> {
+    pub(super) fn db_snapshot(&self) -> Result<PartitionSnapshot<'_>, StoreError> {
         let inner = &*self.inner;
         // Check before locking too: a snapshot install holds the lock for a long time.
         inner.serving()?;
@@ -156,12 +156,12 @@ impl Partition {
     /// # Errors
     /// When the store failed.
     pub fn queued(&self, from: Sequence, limit: usize) -> Result<Vec<Queued>, StoreError> {
-        let moment = self.moment()?;
+        let db_snapshot = self.db_snapshot()?;
         let mut page = Vec::new();
         let mut bytes = 0;
         let limit = limit.min(self.inner.shared.limits.shared_page_items);
-        for at in (from.0..moment.state.head.sharing.next.0).take(limit) {
-            match moment.value::<Queued>(layout::queue_row(self.id(), Sequence(at)))? {
+        for at in (from.0..db_snapshot.state.head.sharing.next.0).take(limit) {
+            match db_snapshot.value::<Queued>(layout::queue_row(self.id(), Sequence(at)))? {
                 Some(queued) if bytes < PAGE_BYTES_MAX => {
                     bytes += queued.version.bytes();
                     page.push(queued);
@@ -177,9 +177,9 @@ impl Partition {
     /// # Errors
     /// When the span begins elsewhere, or the store failed.
     pub fn versions(&self, span: &Span) -> Result<KeyPage<Version>, ReadError> {
-        self.moment()?
-            .page(&[Space::Items, Space::Marks], span, |moment, key| {
-                moment.version(&key)
+        self.db_snapshot()?
+            .page(&[Space::Items, Space::Marks], span, |db_snapshot, key| {
+                db_snapshot.version(&key)
             })
     }
 
@@ -188,10 +188,11 @@ impl Partition {
     /// # Errors
     /// As `versions`.
     pub fn marks(&self, span: &Span) -> Result<KeyPage<(ItemKey, Time)>, ReadError> {
-        self.moment()?.page(&[Space::Marks], span, |moment, key| {
-            let time = moment.value(moment.row(Space::Marks, &key))?;
-            Ok((key, time.unwrap_or_default()))
-        })
+        self.db_snapshot()?
+            .page(&[Space::Marks], span, |db_snapshot, key| {
+                let time = db_snapshot.value(db_snapshot.row(Space::Marks, &key))?;
+                Ok((key, time.unwrap_or_default()))
+            })
     }
 
     /// A page of the ballots that were promised and are not known to be over.
@@ -199,9 +200,10 @@ impl Partition {
     /// # Errors
     /// As `versions`.
     pub fn promises(&self, span: &Span) -> Result<KeyPage<(ItemKey, Ballot)>, ReadError> {
-        self.moment()?.page(&[Space::Votes], span, |moment, key| {
-            moment.vote(&key).map(|vote| (key, vote.promised))
-        })
+        self.db_snapshot()?
+            .page(&[Space::Votes], span, |db_snapshot, key| {
+                db_snapshot.vote(&key).map(|vote| (key, vote.promised))
+            })
     }
 
     /// A page of the ballots that were accepted here, and that some region may lack.
@@ -209,10 +211,10 @@ impl Partition {
     /// # Errors
     /// As `versions`.
     pub fn recent(&self, span: &Span) -> Result<KeyPage<(ItemKey, Ballot)>, ReadError> {
-        self.moment()?
-            .page(&[Space::Marks, Space::Votes], span, |moment, key| {
-                let (_, chosen) = moment.stamp(&key)?.unwrap_or_default();
-                let accepted = moment
+        self.db_snapshot()?
+            .page(&[Space::Marks, Space::Votes], span, |db_snapshot, key| {
+                let (_, chosen) = db_snapshot.stamp(&key)?.unwrap_or_default();
+                let accepted = db_snapshot
                     .vote(&key)?
                     .accepted
                     .map(|version| version.lineage.ballot);
@@ -229,9 +231,13 @@ impl Partition {
         if number <= 1 || !self.is_strong() {
             return Ok(false);
         }
-        let moment = self.moment()?;
-        let (_, here) = moment.stamp(&version.key)?.unwrap_or_default();
-        let is_own = moment.state.spec().range.contains(version.key.position());
+        let db_snapshot = self.db_snapshot()?;
+        let (_, here) = db_snapshot.stamp(&version.key)?.unwrap_or_default();
+        let is_own = db_snapshot
+            .state
+            .spec()
+            .range
+            .contains(version.key.position());
         Ok(is_own && number - 1 > here.number())
     }
 
@@ -240,12 +246,12 @@ impl Partition {
     /// # Errors
     /// When the key belongs elsewhere, or the store failed.
     pub fn register(&self, key: &ItemKey) -> Result<Register, ReadError> {
-        let moment = self.moment()?;
-        if !moment.state.spec().range.contains(key.position()) {
+        let db_snapshot = self.db_snapshot()?;
+        if !db_snapshot.state.spec().range.contains(key.position()) {
             return Err(ReadError::WrongPartition);
         }
-        let stored = moment.version(key)?;
-        let vote = moment.vote(key)?;
+        let stored = db_snapshot.version(key)?;
+        let vote = db_snapshot.vote(key)?;
         let chosen = stored.lineage.clone();
         Ok(Register {
             promised: vote.promised.max(chosen.ballot),

@@ -218,7 +218,7 @@ fn expired_items_are_found_in_order_and_deleted_if_they_still_are() {
     };
     assert!(evaluate(&partition, &expire(2)).unwrap().effect.is_none());
     let effect = evaluate(&partition, &expire(1)).unwrap().effect.unwrap();
-    assert!(Effect::decode(&effect).unwrap().is_expiry());
+    assert!(Effect::decode(&effect).unwrap().is_ttl_deletion());
     apply(&partition, &effect);
     assert!(partition.expired(now, 10).unwrap().is_empty());
     assert_eq!(partition.get(&key("p", 1)).unwrap(), None);

@@ -82,9 +82,9 @@ impl GuardArgs {
                     None => return Err(String::from("--at needs a --beside before it")),
                 },
                 "--confine" => {
-                    let means = serde_json::from_slice(value.as_encoded_bytes());
+                    let mechanisms = serde_json::from_slice(value.as_encoded_bytes());
                     parsed.sandbox.get_or_insert_default().mechanisms =
-                        means.map_err(|e| format!("--confine: {e}"))?;
+                        mechanisms.map_err(|e| format!("--confine: {e}"))?;
                 }
                 "--own" => parsed
                     .sandbox
@@ -142,9 +142,10 @@ impl GuardArgs {
             }
         }
         if let Some(sandbox) = &self.sandbox {
-            let means = serde_json::to_string(&sandbox.mechanisms).expect("means are plain data");
+            let mechanisms =
+                serde_json::to_string(&sandbox.mechanisms).expect("mechanisms are plain data");
             option("--signals", sandbox.signals_outside.then(|| "any".into()));
-            option("--confine", Some(means.into()));
+            option("--confine", Some(mechanisms.into()));
             for (name, paths) in [
                 ("--own", &sandbox.own),
                 ("--shared", &sandbox.shared),

@@ -78,16 +78,19 @@ fn run_in_place(args: &GuardArgs) -> io::Error {
 /// Enters the root and the namespaces that the engine is to run in.
 fn take_view(args: &GuardArgs) -> io::Result<()> {
     let sandbox = args.sandbox.as_ref();
-    let means = sandbox
+    let mechanisms = sandbox
         .map(|sandbox| sandbox.mechanisms)
         .unwrap_or_default();
-    if let Some((uid, gid)) = args.account.filter(|_| means.accounts && !means.mounts) {
+    if let Some((uid, gid)) = args
+        .account
+        .filter(|_| mechanisms.accounts && !mechanisms.mounts)
+    {
         account::register(uid, gid).map_err(io::Error::other)?;
     }
     if let Some(view) = &args.view {
-        root::enter(view, args.account, sandbox.filter(|_| means.mounts))?;
+        root::enter(view, args.account, sandbox.filter(|_| mechanisms.mounts))?;
     }
-    if means.ipc {
+    if mechanisms.ipc {
         unshare(CloneFlags::CLONE_NEWIPC)?;
     }
     Ok(())

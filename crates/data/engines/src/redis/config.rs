@@ -10,7 +10,7 @@ use crate::error::EngineError;
 use crate::folder::TlsFiles;
 
 /// Save after so many seconds when at least so many keys changed: what a lone server that crashes comes back with.
-const SAVE_POINTS: &str = "3600 1 300 100 60 10000";
+const SAVE_POINTS: &[&str] = &["3600", "1", "300", "100", "60", "10000"];
 
 /// The name of CONFIG when it is hidden from clients. They may not run it under this name either.
 pub(crate) const HIDDEN_CONFIG: &str = "QUORATE-CONFIG";
@@ -118,7 +118,7 @@ impl RedisConfig {
         line("replica-read-only", &["yes"])?;
         line("repl-diskless-sync-delay", &["0"])?;
         line("stop-writes-on-bgsave-error", &["no"])?;
-        line("save", &SAVE_POINTS.split(' ').collect::<Vec<_>>())?;
+        line("save", SAVE_POINTS)?;
         if self.hides_config {
             line("rename-command", &["CONFIG", HIDDEN_CONFIG])?;
         }

@@ -9,30 +9,48 @@ use crate::discover_cache::{RedisFlavour, RedisInstall, numbers};
 const NEVER: [u32; 2] = [u32::MAX, 0];
 
 /// Commands that Redis 7.0 lacks, with the first Redis and the first Valkey that have them.
-const LATER: [(&str, [u32; 2], [u32; 2]); 9] = [
+const LATER: [(&[&str], [u32; 2], [u32; 2]); 9] = [
     (
-        "client|no-touch client|setinfo cluster|myshardid waitaof",
+        &[
+            "client|no-touch",
+            "client|setinfo",
+            "cluster|myshardid",
+            "waitaof",
+        ],
         [7, 2],
         [7, 2],
     ),
     (
-        "hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl",
+        &[
+            "hexpire",
+            "hexpireat",
+            "hexpiretime",
+            "hpersist",
+            "hpexpire",
+            "hpexpireat",
+            "hpexpiretime",
+            "hpttl",
+            "httl",
+        ],
         [7, 4],
         [9, 0],
     ),
-    ("cluster|slot-stats", [8, 2], [8, 0]),
-    ("client|capa script|show", NEVER, [8, 0]),
-    ("client|import-source commandlog", NEVER, [8, 1]),
-    ("delifeq", NEVER, [9, 0]),
-    ("hgetex hsetex", [8, 0], [9, 0]),
-    ("hgetdel", [8, 0], [9, 1]),
-    ("msetex", [8, 4], [9, 1]),
+    (&["cluster|slot-stats"], [8, 2], [8, 0]),
+    (&["client|capa", "script|show"], NEVER, [8, 0]),
+    (&["client|import-source", "commandlog"], NEVER, [8, 1]),
+    (&["delifeq"], NEVER, [9, 0]),
+    (&["hgetex", "hsetex"], [8, 0], [9, 0]),
+    (&["hgetdel"], [8, 0], [9, 1]),
+    (&["msetex"], [8, 4], [9, 1]),
 ];
 
-/// The commands of AWS's category `@json`, with spaces between them. A server has them only with a module.
-pub const JSON_COMMANDS: &str = "json.arrappend json.arrindex json.arrinsert json.arrlen json.arrpop json.arrtrim json.clear \
-    json.debug json.del json.forget json.get json.mget json.mset json.numincrby json.nummultby json.objkeys json.objlen \
-    json.resp json.set json.strappend json.strlen json.toggle json.type";
+/// The commands of AWS's category `@json`. A server has them only with a module.
+#[rustfmt::skip]
+pub const JSON_COMMANDS: &[&str] = &[
+    "json.arrappend", "json.arrindex", "json.arrinsert", "json.arrlen", "json.arrpop", "json.arrtrim", "json.clear",
+    "json.debug", "json.del", "json.forget", "json.get", "json.mget", "json.mset", "json.numincrby", "json.nummultby",
+    "json.objkeys", "json.objlen", "json.resp", "json.set", "json.strappend", "json.strlen", "json.toggle", "json.type",
+];
 
 /// The names that one server knows.
 #[derive(Clone, Copy)]
@@ -58,7 +76,7 @@ impl Vocabulary<'_> {
                 RedisFlavour::Redis => redis,
                 RedisFlavour::Valkey => valkey,
             };
-            commands.split(' ').any(is_named) && !self.is_at_least(*since)
+            commands.iter().copied().any(is_named) && !self.is_at_least(*since)
         })
     }
 }
@@ -124,7 +142,7 @@ impl Scope {
                 }
                 // Before version 8 the module has no category of its own.
                 if name == "@json" && !server.is_at_least([8, 0]) {
-                    let each = JSON_COMMANDS.split(' ').map(|name| format!("{sign}{name}"));
+                    let each = JSON_COMMANDS.iter().map(|name| format!("{sign}{name}"));
                     return self.rules.extend(each);
                 }
             }

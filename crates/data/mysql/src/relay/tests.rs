@@ -37,7 +37,7 @@ fn chosen(legs: &[&[BinlogFile]], has: u64, to_ms: Option<u64>) -> io::Result<Ve
         (folder.path(), "relay"),
         &legs,
         set,
-        Until::Moment(to_ms.map(UnixMillis)),
+        Until::PointInTime(to_ms.map(UnixMillis)),
     )?;
     let mut found = Vec::new();
     let mut changes = 0;

@@ -108,13 +108,13 @@ fn a_restore_ends_with_the_last_transaction_before_its_moment() {
     let second = log.commit(20);
     log.add((DATABASE, 0x20), &[0; 12]);
     log.commit(30);
-    for (moment, last) in [
+    for (timestamp, last) in [
         (5, Some(backup_end)),
         (10, Some(first)),
         (29, Some(second)),
         (30, None),
     ] {
-        assert_eq!(log.survey(moment).last, last, "{moment}");
+        assert_eq!(log.survey(timestamp).last, last, "{timestamp}");
     }
 }
 

@@ -138,8 +138,8 @@ impl SegmentHost {
         let host = self.clone();
         router.on(TIMES, move |_: Requester, times: TimesAbove| {
             let cell = host.cell(&times.segment).ok();
-            let moments = cell.map(|cell| cell.lock().times.above(times.above));
-            async move { Ok(moments.unwrap_or_default()) }
+            let time_marks = cell.map(|cell| cell.lock().times.above(times.above));
+            async move { Ok(time_marks.unwrap_or_default()) }
         });
     }
 

@@ -13,7 +13,7 @@ use crate::protocol::Lsn;
 /// Minimum interval between retained VDL timestamps.
 const APART_MS: u64 = 250;
 /// Maximum retained VDL timestamps: a quarter of an hour of a busy volume.
-const MOMENTS_MAX: usize = 4_096;
+const TIME_MARKS_MAX: usize = 4_096;
 
 /// One segment's VDL timestamps, ascending.
 #[derive(Debug, Default)]
@@ -37,14 +37,14 @@ impl Times {
             self.0.pop_back();
         }
         self.0.push_back(TimeMark { lsn: vdl, at });
-        if self.0.len() > MOMENTS_MAX {
+        if self.0.len() > TIME_MARKS_MAX {
             self.0.pop_front();
         }
     }
 
     /// The timestamps of VDLs above this one.
     pub(super) fn above(&self, lsn: Lsn) -> Vec<TimeMark> {
-        let from = self.0.partition_point(|moment| moment.lsn <= lsn);
+        let from = self.0.partition_point(|time_mark| time_mark.lsn <= lsn);
         self.0.range(from..).copied().collect()
     }
 }
@@ -58,8 +58,10 @@ mod tests {
         for (vdl, at) in told {
             times.told(Lsn(*vdl), UnixMillis(*at));
         }
-        let moments = times.above(Lsn(0)).into_iter();
-        moments.map(|moment| (moment.lsn.0, moment.at.0)).collect()
+        let time_marks = times.above(Lsn(0)).into_iter();
+        time_marks
+            .map(|time_mark| (time_mark.lsn.0, time_mark.at.0))
+            .collect()
     }
 
     #[test]
@@ -98,6 +100,6 @@ mod tests {
         for vdl in 1..=10_000 {
             times.told(Lsn(vdl), UnixMillis(vdl * 1_000));
         }
-        assert_eq!(times.above(Lsn(0)).len(), MOMENTS_MAX);
+        assert_eq!(times.above(Lsn(0)).len(), TIME_MARKS_MAX);
     }
 }

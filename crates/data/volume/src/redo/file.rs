@@ -25,7 +25,7 @@ const PLAIN_VERSION: u32 = 1;
 const COMPRESSED_VERSION: u32 = 2;
 const END: u8 = 0;
 const RECORD: u8 = 1;
-const MOMENT: u8 = 2;
+const TIME_MARK: u8 = 2;
 /// Longest record: spans of the largest page, each of one byte, take nine bytes for each second one.
 const RECORD_BYTES_MAX: u32 = 1 << 20;
 /// Longest name of a volume.
@@ -79,7 +79,7 @@ pub struct RedoWriter<W> {
     bytes: u64,
     records: u64,
     last: Lsn,
-    moment: Option<TimeMark>,
+    time_mark: Option<TimeMark>,
 }
 
 impl<W: Write> RedoWriter<W> {
@@ -95,7 +95,7 @@ impl<W: Write> RedoWriter<W> {
             bytes: 0,
             records: 0,
             last: header.after,
-            moment: None,
+            time_mark: None,
         };
         let volume = header.volume.0.as_bytes();
         let volume_bytes = u32::try_from(volume.len()).expect("names are short");
@@ -142,12 +142,12 @@ impl<W: Write> RedoWriter<W> {
                 self.records += 1;
                 self.last = record.header.lsn;
             }
-            RedoEntry::TimeMark(moment) => {
-                assert_eq!(moment.lsn, self.last, "a moment ends what is complete");
-                self.add(&[MOMENT])?;
-                self.add(&moment.lsn.0.to_le_bytes())?;
-                self.add(&moment.at.0.to_le_bytes())?;
-                self.moment = Some(*moment);
+            RedoEntry::TimeMark(time_mark) => {
+                assert_eq!(time_mark.lsn, self.last, "a moment ends what is complete");
+                self.add(&[TIME_MARK])?;
+                self.add(&time_mark.lsn.0.to_le_bytes())?;
+                self.add(&time_mark.at.0.to_le_bytes())?;
+                self.time_mark = Some(*time_mark);
             }
         }
         Ok(())
@@ -168,7 +168,8 @@ impl<W: Write> RedoWriter<W> {
     /// The last timestamp, if no record follows it. Only then may the file end.
     #[must_use]
     pub fn end(&self) -> Option<TimeMark> {
-        self.moment.filter(|moment| moment.lsn == self.last)
+        self.time_mark
+            .filter(|time_mark| time_mark.lsn == self.last)
     }
 
     /// Ends the file, and gives it back for whoever syncs it.
@@ -200,7 +201,7 @@ pub struct RedoReader<R> {
     header: RedoHeader,
     records: u64,
     last: Lsn,
-    moment: Option<TimeMark>,
+    time_mark: Option<TimeMark>,
     ended: bool,
 }
 
@@ -223,7 +224,7 @@ impl<R: Read> RedoReader<R> {
             },
             records: 0,
             last: Lsn(0),
-            moment: None,
+            time_mark: None,
             ended: false,
         };
         if file.take::<8>()? != *MAGIC {
@@ -302,15 +303,15 @@ impl<R: Read> RedoReader<R> {
                 self.records += 1;
                 Ok(Some(RedoEntry::Record(plain(record)?)))
             }
-            MOMENT => {
+            TIME_MARK => {
                 let lsn = Lsn(u64::from_le_bytes(self.take()?));
                 let at = UnixMillis(u64::from_le_bytes(self.take()?));
-                if lsn != self.last || self.moment.is_some_and(|before| before.at > at) {
+                if lsn != self.last || self.time_mark.is_some_and(|before| before.at > at) {
                     return Err(RedoError::Damaged("a moment is not where it belongs"));
                 }
-                let moment = TimeMark { lsn, at };
-                self.moment = Some(moment);
-                Ok(Some(RedoEntry::TimeMark(moment)))
+                let time_mark = TimeMark { lsn, at };
+                self.time_mark = Some(time_mark);
+                Ok(Some(RedoEntry::TimeMark(time_mark)))
             }
             END => self.end().map(|()| None),
             _ => Err(RedoError::Damaged("it has an unknown entry")),
@@ -324,7 +325,7 @@ impl<R: Read> RedoReader<R> {
         if u64::from_le_bytes(self.take()?) != sum {
             return Err(RedoError::Damaged("its checksum does not match"));
         }
-        let told = self.moment.map(|moment| moment.lsn);
+        let told = self.time_mark.map(|time_mark| time_mark.lsn);
         if records != self.records || end != self.last || told != Some(end) {
             return Err(RedoError::Damaged("its content does not match its trailer"));
         }
@@ -366,7 +367,7 @@ mod tests {
         })
     }
 
-    fn moment(lsn: u64, at: u64) -> RedoEntry {
+    fn time_mark(lsn: u64, at: u64) -> RedoEntry {
         RedoEntry::TimeMark(TimeMark {
             lsn: Lsn(lsn),
             at: UnixMillis(at),
@@ -379,13 +380,13 @@ mod tests {
             bytes: Bytes::from_static(b"abc"),
         };
         vec![
-            moment(10, 500),
+            time_mark(10, 500),
             record(11, Change::Spans(vec![span])),
             record(12, Change::Image(Bytes::from_static(b"page"))),
-            moment(12, 1_000),
+            time_mark(12, 1_000),
             record(113, Change::Discard),
             record(114, Change::Mark),
-            moment(114, 1_250),
+            time_mark(114, 1_250),
         ]
     }
 
@@ -446,7 +447,7 @@ mod tests {
     #[test]
     fn what_was_written_is_read() {
         assert_eq!(read(&written(&entries())).unwrap(), entries());
-        let idle = [moment(10, 500)];
+        let idle = [time_mark(10, 500)];
         assert_eq!(read(&written(&idle)).unwrap(), idle);
     }
 
@@ -459,7 +460,7 @@ mod tests {
         wanted.extend(b"\x01\0\0\0\0\0\0\0\x01\x0b\0\0\0\0\0\0\0\x03");
         wanted.extend(b"\x02\x0b\0\0\0\0\0\0\0\x09\0\0\0\0\0\0\0");
         wanted.extend(b"\0\x01\0\0\0\0\0\0\0\x0b\0\0\0\0\0\0\0");
-        let bytes = written(&[record(11, Change::Discard), moment(11, 9)]);
+        let bytes = written(&[record(11, Change::Discard), time_mark(11, 9)]);
         assert_eq!(bytes[..wanted.len()], wanted);
         let sum = u64::from_le_bytes(bytes[wanted.len()..].try_into().unwrap());
         assert_eq!(sum, xxhash_rust::xxh3::xxh3_64(&wanted));

@@ -137,24 +137,24 @@ impl RedoSource {
         now: UnixMillis,
     ) -> RedoReading<'a> {
         let to = complete.vdl.max(after);
-        let mut moments = self.moments(complete, after).await;
-        moments.retain(|moment| moment.lsn <= to && moment.at <= now);
-        if moments.last().is_none_or(|last| last.lsn < to) {
-            moments.push(TimeMark { lsn: to, at: now });
+        let mut time_marks = self.time_marks(complete, after).await;
+        time_marks.retain(|time_mark| time_mark.lsn <= to && time_mark.at <= now);
+        if time_marks.last().is_none_or(|last| last.lsn < to) {
+            time_marks.push(TimeMark { lsn: to, at: now });
         }
-        moments.reverse();
+        time_marks.reverse();
         RedoReading {
             source: self,
             complete,
             walk: Walk::new(after, to),
             asked: BTreeMap::new(),
             turn: 0,
-            moments,
+            time_marks,
         }
     }
 
     /// The timestamps of the VDLs above an LSN, from the one segment that knows most: different nodes' clocks must not be mixed.
-    async fn moments(&self, complete: &Complete, above: Lsn) -> Vec<TimeMark> {
+    async fn time_marks(&self, complete: &Complete, above: Lsn) -> Vec<TimeMark> {
         let mut most = Vec::new();
         let Some(holders) = complete.holders.values().next() else {
             return most;
@@ -166,10 +166,10 @@ impl RedoSource {
             };
             let caller = &self.finder.caller;
             let call = caller.call(&place.node, place.address, TIMES, &question, CALL_TIMEOUT);
-            let moments: Result<Vec<TimeMark>, _> = call.await;
-            let moments = moments.unwrap_or_default();
-            if moments.len() > most.len() {
-                most = moments;
+            let time_marks: Result<Vec<TimeMark>, _> = call.await;
+            let time_marks = time_marks.unwrap_or_default();
+            if time_marks.len() > most.len() {
+                most = time_marks;
             }
         }
         most
@@ -191,7 +191,7 @@ pub struct RedoReading<'a> {
     /// Which of a group's holders is asked first.
     turn: usize,
     /// The pending timestamps, the next one last.
-    moments: Vec<TimeMark>,
+    time_marks: Vec<TimeMark>,
 }
 
 impl RedoReading<'_> {
@@ -210,9 +210,9 @@ impl RedoReading<'_> {
         let mut bytes = 0;
         while bytes < GIVEN_BYTES_MAX {
             let at = self.walk.at();
-            if let Some(moment) = self.moments.pop_if(|moment| moment.lsn <= at) {
-                if moment.lsn == at {
-                    entries.push(RedoEntry::TimeMark(moment));
+            if let Some(time_mark) = self.time_marks.pop_if(|time_mark| time_mark.lsn <= at) {
+                if time_mark.lsn == at {
+                    entries.push(RedoEntry::TimeMark(time_mark));
                 }
                 continue;
             }

@@ -70,7 +70,7 @@ impl Queue {
 /// The log of a node.
 pub(super) struct Log {
     queue: Mutex<Queue>,
-    bell: Condvar,
+    wakeup: Condvar,
     /// Locked before the queue.
     writer: Mutex<Writer>,
     pub(super) progress: Progress,
@@ -105,7 +105,7 @@ impl RunningLog {
                 stopping: false,
                 gatherings: 0,
             }),
-            bell: Condvar::new(),
+            wakeup: Condvar::new(),
             writer: Mutex::new(Writer {
                 batch: Vec::new(),
                 zeroed_to: offset(tail.start, tail.end),
@@ -132,7 +132,7 @@ impl RunningLog {
 impl Drop for RunningLog {
     fn drop(&mut self) {
         self.log.queue().stopping = true;
-        self.log.bell.notify_all();
+        self.log.wakeup.notify_all();
         if let Some(thread) = self.thread.take()
             && thread.join().is_err()
         {
@@ -148,7 +148,7 @@ impl Log {
 
     /// Wakes the log's writer thread.
     pub(super) fn ring(&self) {
-        self.bell.notify_one();
+        self.wakeup.notify_one();
     }
 
     pub(super) fn gather(&self) -> Gathering<'_> {
@@ -168,7 +168,7 @@ impl Log {
     /// False when the store is closed.
     fn wait_for_batch(&self) -> bool {
         let is_idle = |queue: &mut Queue| queue.buffer.is_empty() && !queue.stopping;
-        let queue = self.bell.wait_while(self.queue(), is_idle);
+        let queue = self.wakeup.wait_while(self.queue(), is_idle);
         !queue
             .unwrap_or_else(PoisonError::into_inner)
             .buffer

@@ -107,7 +107,7 @@ impl Outgoing {
             if !matches!(outcome, Outcome::Confirmed(_)) {
                 sender.sent = sender.sent.min(trip.after);
                 sender.due = sender.due.max(trip.last);
-                sender.bell.notify_one();
+                sender.wakeup.notify_one();
             }
         }
         let mut rises = false;

@@ -57,7 +57,7 @@ pub(super) struct Outgoing {
 /// The task that sends one group's records to one node.
 pub(super) struct Sender {
     pub(super) copies: Vec<u32>,
-    pub(super) bell: Arc<Notify>,
+    pub(super) wakeup: Arc<Notify>,
     pub(super) task: AbortHandle,
     /// Records up to here are to be sent at once.
     pub(super) due: Lsn,
@@ -73,7 +73,7 @@ impl Sender {
         if self.due < last {
             self.due = last;
             if self.sent < last {
-                self.bell.notify_one();
+                self.wakeup.notify_one();
             }
         }
     }

@@ -46,7 +46,7 @@ struct Task {
     group: GroupIndex,
     place: Place,
     copies: Vec<u32>,
-    bell: Arc<Notify>,
+    wakeup: Arc<Notify>,
     /// The VDL in the last call, and its time. None after a failure.
     told: Option<(Lsn, Instant)>,
 }
@@ -67,20 +67,20 @@ pub(super) fn arrange(shared: &Arc<Shared>) {
         });
         for (place, copies) in wanted {
             senders.entry(place.clone()).or_insert_with(|| {
-                let bell = Arc::new(Notify::new());
+                let wakeup = Arc::new(Notify::new());
                 let task = Task {
                     shared: shared.clone(),
                     volume: layout.volume.clone(),
                     group: *group,
                     place,
                     copies: copies.clone(),
-                    bell: bell.clone(),
+                    wakeup: wakeup.clone(),
                     told: None,
                 };
                 let task = tokio::spawn(task.run()).abort_handle();
                 Sender {
                     copies,
-                    bell,
+                    wakeup,
                     task,
                     due: Lsn(0),
                     sent: Lsn(0),
@@ -115,7 +115,7 @@ impl Task {
                         tokio::time::sleep(PAUSE).await;
                     }
                 }
-                () = self.bell.notified() => {}
+                () = self.wakeup.notified() => {}
                 _ = beat.tick() => {
                     self.reconcile_lane(&mut opening);
                     if calls.is_empty()

@@ -150,14 +150,14 @@ mod tests {
     /// Connections by their last octet: whether they are known, and since how many seconds they are idle.
     fn leaving(sitters: &[Seated]) -> Option<u64> {
         let now = Instant::now() + Duration::from_secs(1_000);
-        let moment = |ago: i64| match u64::try_from(ago) {
+        let timestamp = |ago: i64| match u64::try_from(ago) {
             Ok(ago) => now - Duration::from_secs(ago),
             Err(_) => now + Duration::from_secs(ago.unsigned_abs()),
         };
         let sitter = |(address, is_known, idle): &Seated| Sitter {
             address: IpAddr::from([127, 0, 0, *address]),
             is_known: *is_known,
-            idle_from: idle.map(moment),
+            idle_from: idle.map(timestamp),
             leave: CancellationToken::new(),
         };
         let seats = (0..).zip(sitters.iter().map(sitter)).collect();

@@ -47,10 +47,10 @@ impl Check {
 
     /// Polls until the gateway stops.
     pub(super) async fn watch(mut self, stop: CancellationToken) {
-        let mut bell = self.names.relay.changes();
+        let mut wakeup = self.names.relay.changes();
         loop {
             tokio::select! {
-                changed = bell.changed() => if changed.is_err() { return },
+                changed = wakeup.changed() => if changed.is_err() { return },
                 () = tokio::time::sleep(POLL_EVERY) => {}
                 () = stop.cancelled() => return,
             }

@@ -84,12 +84,12 @@ impl Names {
 
 /// Learns each change of the relay's endpoints.
 pub(super) async fn follow(names: Arc<Names>, stop: CancellationToken) {
-    let mut bell = names.relay.changes();
+    let mut wakeup = names.relay.changes();
     loop {
-        bell.borrow_and_update();
+        wakeup.borrow_and_update();
         names.learn();
         tokio::select! {
-            changed = bell.changed() => if changed.is_err() { return },
+            changed = wakeup.changed() => if changed.is_err() { return },
             () = stop.cancelled() => return,
         }
     }

@@ -125,10 +125,10 @@ impl Relay {
     pub fn follow(&self, region: RegionName, view: View) {
         let shared = Arc::clone(&self.shared);
         self.shared.control.spawn(async move {
-            let mut bell = view.watch(&[key_of::<Endpoint>("")]);
+            let mut wakeup = view.watch(&[key_of::<Endpoint>("")]);
             let mut endpoints = Mirror::default();
             loop {
-                bell.borrow_and_update();
+                wakeup.borrow_and_update();
                 let mut ids = BTreeSet::new();
                 match endpoints.refresh_with(&view, |stored| ids.extend([stored.id.clone()])) {
                     Ok(()) => shared.apply(&region, &endpoints, &ids),
@@ -137,7 +137,7 @@ impl Relay {
                     }
                 }
                 tokio::select! {
-                    changed = bell.changed() => if changed.is_err() { return },
+                    changed = wakeup.changed() => if changed.is_err() { return },
                     () = shared.stop.cancelled() => return,
                 }
             }

@@ -85,18 +85,18 @@ pub(crate) struct FlushPace {
     entries: AtomicU64,
     bytes: AtomicU64,
     wanted: AtomicBool,
-    bell: Arc<Notify>,
+    wakeup: Arc<Notify>,
 }
 
 impl FlushPace {
-    pub(crate) fn new(every_entries: u64, every_bytes: u64, bell: Arc<Notify>) -> FlushPace {
+    pub(crate) fn new(every_entries: u64, every_bytes: u64, wakeup: Arc<Notify>) -> FlushPace {
         FlushPace {
             every_entries,
             every_bytes,
             entries: AtomicU64::new(0),
             bytes: AtomicU64::new(0),
             wanted: AtomicBool::new(false),
-            bell,
+            wakeup,
         }
     }
 
@@ -107,7 +107,7 @@ impl FlushPace {
             self.entries.store(0, Ordering::Relaxed);
             self.bytes.store(0, Ordering::Relaxed);
             self.wanted.store(true, Ordering::Release);
-            self.bell.notify_one();
+            self.wakeup.notify_one();
         }
     }
 

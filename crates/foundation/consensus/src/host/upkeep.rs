@@ -125,9 +125,9 @@ pub(super) async fn sweep(hub: Arc<Hub>, incoming: Incoming) {
 }
 
 /// Flushes the machines whose log has grown.
-pub(super) async fn flush(registry: Arc<Registry>, bell: Arc<Notify>) {
+pub(super) async fn flush(registry: Arc<Registry>, wakeup: Arc<Notify>) {
     loop {
-        bell.notified().await;
+        wakeup.notified().await;
         for cell in registry.all() {
             cell.flush_if_due().await;
         }

@@ -45,7 +45,7 @@ struct Waiting {
 #[derive(Default)]
 pub(super) struct Outbox {
     waiting: Mutex<Waiting>,
-    bell: Notify,
+    wakeup: Notify,
 }
 
 impl Outbox {
@@ -64,7 +64,7 @@ impl Outbox {
             was_empty
         };
         if was_empty {
-            self.bell.notify_one();
+            self.wakeup.notify_one();
         }
         Ok(())
     }
@@ -90,7 +90,7 @@ impl Outbox {
                     return;
                 }
             }
-            self.bell.notified().await;
+            self.wakeup.notified().await;
         }
     }
 }

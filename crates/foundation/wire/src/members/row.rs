@@ -37,10 +37,12 @@ pub(super) enum Kind {
     Any,
 }
 
-/// A parameter. Parameters that no table parses may share a row, with spaces between their names.
+/// A parameter. Parameters that no table parses may share a row.
 #[derive(Debug, Clone, Copy)]
 pub struct Row {
-    pub(super) names: &'static str,
+    pub(super) name: &'static str,
+    /// The other parameters that share the row.
+    pub(super) further_names: &'static [&'static str],
     /// The letters of the actions that take it; `*` for all of its table.
     actions: &'static str,
     pub(super) fate: Fate,
@@ -56,44 +58,57 @@ pub struct Row {
     pub(super) refusal: Option<(&'static [&'static str], &'static str)>,
 }
 
-const fn row(names: &'static str, actions: &'static str, kind: Kind) -> Row {
+const fn row(name: &'static str, actions: &'static str, kind: Kind) -> Row {
     let is_plain = !matches!(kind, Kind::Handled | Kind::Moot | Kind::Any);
     Row {
-        names,
+        name,
+        further_names: &[],
         actions,
         fate: Fate::ActedOn,
         kind,
         default: None,
         is_inherited: false,
         is_pending: false,
-        shown: if is_plain { Some(names) } else { None },
+        shown: if is_plain { Some(name) } else { None },
         called: None,
         refusal: None,
     }
 }
 
+const fn shared_row(names: &'static [&'static str], actions: &'static str, kind: Kind) -> Row {
+    let (name, further_names) = names.split_first().expect("a row has a name");
+    Row {
+        further_names,
+        ..row(name, actions, kind)
+    }
+}
+
 /// Parameters that the handlers read and act on.
 #[must_use]
-pub const fn acted(names: &'static str, actions: &'static str) -> Row {
-    row(names, actions, Kind::Handled)
+pub const fn acted(names: &'static [&'static str], actions: &'static str) -> Row {
+    shared_row(names, actions, Kind::Handled)
 }
 
 /// Parameters that the handlers read and record.
 #[must_use]
-pub const fn recorded(names: &'static str, actions: &'static str) -> Row {
+pub const fn recorded(names: &'static [&'static str], actions: &'static str) -> Row {
     acted(names, actions).recorded()
 }
 
 /// Parameters whose every value gives the same result here as at AWS, such as `IncludeShared` where nothing is shared.
 #[must_use]
-pub const fn moot(names: &'static str, actions: &'static str) -> Row {
-    row(names, actions, Kind::Moot)
+pub const fn moot(names: &'static [&'static str], actions: &'static str) -> Row {
+    shared_row(names, actions, Kind::Moot)
 }
 
 /// Parameters that are refused unless they are `false`, `0` or empty. `remedy` is a clause that says what to do, or a whole
 /// sentence with its full stop.
 #[must_use]
-pub const fn refused(names: &'static str, actions: &'static str, remedy: &'static str) -> Row {
+pub const fn refused(
+    names: &'static [&'static str],
+    actions: &'static str,
+    remedy: &'static str,
+) -> Row {
     Row {
         fate: Fate::Refused,
         ..moot(names, actions).refusing(&[], remedy)
@@ -108,9 +123,12 @@ pub const fn only(
     values: &'static [&'static str],
     remedy: &'static str,
 ) -> Row {
-    refused(name, actions, remedy)
-        .refusing(values, remedy)
-        .or(values[0])
+    Row {
+        fate: Fate::Refused,
+        ..row(name, actions, Kind::Moot)
+            .refusing(values, remedy)
+            .or(values[0])
+    }
 }
 
 /// A plain parameter that is true or false; false by default.
@@ -204,7 +222,7 @@ impl Row {
     /// Answers show it.
     #[must_use]
     pub const fn shown(self) -> Row {
-        self.shown_as(self.names)
+        self.shown_as(self.name)
     }
 
     /// Answers show it under another name.
@@ -257,7 +275,7 @@ impl Row {
 
     /// The checked value of a plain parameter; none if the request does not have it.
     pub(super) fn parse(&self, params: &Params<'_>) -> Result<Option<Vec<String>>, InputError> {
-        let name = self.names;
+        let name = self.name;
         let invalid = |value: &str, rule: String| {
             let value: String = value.chars().take(64).collect();
             InputError::Invalid(match self.called {

@@ -140,7 +140,7 @@ impl Table {
     /// As [`InputError`].
     pub fn set(&self, request: &Request<'_>, record: &mut dyn Holder) -> Result<(), InputError> {
         for (row, texts) in self.asked(request)? {
-            record.set_member(row.names, &texts);
+            record.set_member(row.name, &texts);
         }
         Ok(())
     }
@@ -158,9 +158,9 @@ impl Table {
     ) -> Result<(), InputError> {
         for (row, texts) in self.asked(request)? {
             match row.is_pending {
-                false => record.set_member(row.names, &texts),
-                true if record.member(row.names) == texts => pending.set_member(row.names, &[]),
-                true => pending.set_member(row.names, &texts),
+                false => record.set_member(row.name, &texts),
+                true if record.member(row.name) == texts => pending.set_member(row.name, &[]),
+                true => pending.set_member(row.name, &texts),
             }
         }
         Ok(())
@@ -225,7 +225,7 @@ impl Table {
     }
 
     fn value(row: &Row, record: &dyn Holder) -> Vec<String> {
-        let held = (row.fate != Fate::Refused).then(|| record.member(row.names));
+        let held = (row.fate != Fate::Refused).then(|| record.member(row.name));
         held.filter(|texts| !texts.is_empty())
             .unwrap_or_else(|| row.default_texts())
     }
@@ -250,7 +250,7 @@ impl Table {
             let mut entries = Vec::new();
             let mut settled = BTreeSet::new();
             for row in self.rows.iter().copied().flatten() {
-                for name in row.names.split_whitespace() {
+                for &name in std::iter::once(&row.name).chain(row.further_names) {
                     let letters = self.actions.iter().map(|(letter, _)| *letter);
                     let open = letters.filter(|letter| {
                         row.is_taken_by(*letter) && settled.insert((name, *letter))

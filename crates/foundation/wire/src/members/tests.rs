@@ -25,7 +25,7 @@ const ROWS: &[Row] = &[
     flag("Locked", "CM").or("true"),
     number("Shelves", "CMS", 1, 9).or("2").inherited().pending(),
     words("Colour", "CM", &["red", "blue"]).or("red").recorded(),
-    refused("Cellar Attic", "CM", "dig it yourself"),
+    refused(&["Cellar", "Attic"], "CM", "dig it yourself"),
     only("Roof", "C", &["flat"], "there is one kind").shown(),
 ];
 const ACTIONS: &[(char, &str)] = &[('C', "Create"), ('M', "Modify"), ('S', "Restore")];
@@ -133,7 +133,7 @@ fn the_first_row_for_a_member_and_an_action_holds() {
     static TENTS: Table = Table::new(
         "tents",
         ACTIONS,
-        &[&[refused("Locked", "M", "zip it")], ROWS],
+        &[&[refused(&["Locked"], "M", "zip it")], ROWS],
     );
     let locked = TENTS.listing().filter(|listed| listed.member == "Locked");
     let fates: Vec<_> = locked.map(|listed| (listed.action, listed.fate)).collect();

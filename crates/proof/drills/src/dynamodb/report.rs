@@ -18,7 +18,7 @@ use crate::verdict::{EXIT_BROKEN, EXIT_KEPT, seconds};
 
 /// The timestamps of a drill's phases, on the history's clock.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Moments {
+pub(crate) struct TableFaultTimes {
     pub(crate) begun_us: u64,
     pub(crate) injected_us: u64,
     pub(crate) end_us: u64,
@@ -76,17 +76,18 @@ impl DynamoDbVerdict {
         drill: &DynamoDbDrill,
         history: &DynamoDbHistory,
         rows: &[WriteId],
-        moments: Moments,
+        fault_times: TableFaultTimes,
         timeline: Vec<(u64, String)>,
     ) -> DynamoDbVerdict {
         let order = check_linearizability(&history.operations);
         let ledger = check_ledger(&history.ledger, rows);
         let writes = writes(history);
         let gap = |history: &History| {
-            let to = moments.end_us.max(moments.begun_us);
-            longest_gap(history, moments.begun_us, to).length_us() / 1_000
+            let to = fault_times.end_us.max(fault_times.begun_us);
+            longest_gap(history, fault_times.begun_us, to).length_us() / 1_000
         };
-        let first = quorate_oracle::gaps::first_acknowledged_after(&writes, moments.injected_us);
+        let first =
+            quorate_oracle::gaps::first_acknowledged_after(&writes, fault_times.injected_us);
         let ends = |outcome| {
             writes
                 .attempts
@@ -122,7 +123,7 @@ impl DynamoDbVerdict {
                     .iter()
                     .map(|r| (r.start_us, r.end_us, r.found.is_ok())),
             )),
-            fault_to_first_ack_ms: first.map(|at| at.saturating_sub(moments.begun_us) / 1_000),
+            fault_to_first_ack_ms: first.map(|at| at.saturating_sub(fault_times.begun_us) / 1_000),
             eventual_reads: history.eventual.len() as u64,
             eventual_errors,
             eventual_stale: stale(&history.operations, &history.eventual),

@@ -15,7 +15,7 @@ use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::promise::{Loses, Promise};
-use super::verify::{Moments, Observed};
+use super::verify::{Observed, ProbeTimes};
 use crate::workload::{Ledger, Readable, Reader, Recorder, Workload, WorkloadConfig};
 
 /// The load is light, because all services share one machine with their clients.
@@ -68,7 +68,7 @@ impl Part {
 pub(super) struct Probe {
     part: Part,
     pub(super) workload: Workload,
-    pub(super) moments: Moments,
+    pub(super) fault_times: ProbeTimes,
     readings: Arc<Mutex<Readings>>,
     readers: JoinSet<()>,
 }
@@ -97,7 +97,7 @@ impl Probe {
         Probe {
             part,
             workload,
-            moments: Moments::default(),
+            fault_times: ProbeTimes::default(),
             readings,
             readers,
         }
@@ -116,7 +116,7 @@ impl Probe {
         Observed {
             name: self.part.name,
             promise: self.part.promise,
-            moments: self.moments,
+            fault_times: self.fault_times,
             history,
             rows,
             sightings: readings.sightings,

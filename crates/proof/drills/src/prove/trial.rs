@@ -14,7 +14,7 @@ use super::probe::{Part, Probe};
 use super::promise::Writes;
 use super::report::RowReport;
 use super::row::Row;
-use super::verify::{Moments, verify};
+use super::verify::{ProbeTimes, verify};
 
 /// A service that acknowledges nothing for this long has broken its promise.
 const WRITES_WITHIN: Duration = Duration::from_secs(60);
@@ -62,20 +62,20 @@ impl Trial {
         mend: impl Future<Output = anyhow::Result<()>>,
         recover: impl Future<Output = anyhow::Result<()>>,
     ) -> anyhow::Result<Vec<RowReport>> {
-        self.mark(|moments| &mut moments.strike_us);
+        self.mark(|fault_times| &mut fault_times.strike_us);
         strike.await?;
-        self.mark(|moments| &mut moments.down_us);
+        self.mark(|fault_times| &mut fault_times.down_us);
         self.await_writes(|writes| writes == Writes::GoOn).await;
         let waits = self.probes().any(|p| p.promise().writes == Writes::Wait);
         let at_least = if waits { WAIT_FOR_MIN } else { Duration::ZERO };
         sleep(self.phase.max(at_least)).await;
-        self.mark(|moments| &mut moments.mend_us);
+        self.mark(|fault_times| &mut fault_times.mend_us);
         mend.await?;
         self.await_writes(|_| true).await;
-        self.mark(|moments| &mut moments.mended_us);
+        self.mark(|fault_times| &mut fault_times.mended_us);
         let recovered = recover.await;
         sleep(self.phase).await;
-        self.mark(|moments| &mut moments.end_us);
+        self.mark(|fault_times| &mut fault_times.end_us);
         let finish = async |(row, probes): (Row, Vec<Probe>)| {
             let mut report = verify(row, &join_all(probes.into_iter().map(Probe::finish)).await);
             if let Err(why) = &recovered {
@@ -90,9 +90,9 @@ impl Trial {
         self.rows.iter().flat_map(|(_, probes)| probes)
     }
 
-    fn mark(&mut self, moment: fn(&mut Moments) -> &mut u64) {
+    fn mark(&mut self, moment: fn(&mut ProbeTimes) -> &mut u64) {
         for probe in self.rows.iter_mut().flat_map(|(_, probes)| probes) {
-            *moment(&mut probe.moments) = probe.workload.now_us();
+            *moment(&mut probe.fault_times) = probe.workload.now_us();
         }
     }
 

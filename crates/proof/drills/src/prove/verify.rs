@@ -13,7 +13,7 @@ use super::row::Row;
 
 /// The timestamps of a trial's steps, on the history's clock.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Moments {
+pub(super) struct ProbeTimes {
     /// The fault is about to be injected.
     pub(super) strike_us: u64,
     /// The fault is surely there.
@@ -31,7 +31,7 @@ pub(super) struct Moments {
 pub(super) struct Observed {
     pub(super) name: String,
     pub(super) promise: Promise,
-    pub(super) moments: Moments,
+    pub(super) fault_times: ProbeTimes,
     pub(super) history: History,
     /// The ledger at the end, or why it could not be read.
     pub(super) rows: Result<Vec<WriteId>, String>,
@@ -106,7 +106,12 @@ impl Observed {
     }
 
     fn without_writes_us(&self) -> u64 {
-        longest_gap(&self.history, self.moments.strike_us, self.moments.end_us).length_us()
+        longest_gap(
+            &self.history,
+            self.fault_times.strike_us,
+            self.fault_times.end_us,
+        )
+        .length_us()
     }
 
     fn reads_within(&self, from_us: u64, to_us: u64) -> usize {
@@ -121,7 +126,7 @@ impl Observed {
         };
         let lost = match self.promise.loses {
             Loses::Nothing => ledger.lost,
-            Loses::WhatItHeld => self.lost_since(self.moments.down_us),
+            Loses::WhatItHeld => self.lost_since(self.fault_times.down_us),
             Loses::Anything => 0,
         };
         let counts = [
@@ -136,16 +141,16 @@ impl Observed {
     }
 
     fn of_reads(&self) -> Option<String> {
-        let moments = self.moments;
+        let fault_times = self.fault_times;
         let stale = check_freshness(&self.of_kept_writes()).stale;
         // In the first half a reader may not have noticed the fault yet.
-        let halfway_us = moments.down_us.midpoint(moments.mend_us);
+        let halfway_us = fault_times.down_us.midpoint(fault_times.mend_us);
         if self.promise.fresh_reads && stale > 0 {
             Some(format!("{stale} reads missed an acknowledged write"))
-        } else if self.reads_within(moments.down_us, u64::MAX) == 0 {
+        } else if self.reads_within(fault_times.down_us, u64::MAX) == 0 {
             Some(String::from("no read was answered after the fault"))
         } else if self.promise.writes == Writes::Wait
-            && self.reads_within(halfway_us, moments.mend_us) == 0
+            && self.reads_within(halfway_us, fault_times.mend_us) == 0
         {
             Some(String::from("reads stopped while writes waited"))
         } else {
@@ -157,14 +162,14 @@ impl Observed {
         let writes_within = |from_us, to_us| {
             first_acknowledged_after(&self.history, from_us).is_some_and(|at| at <= to_us)
         };
-        let moments = self.moments;
+        let fault_times = self.fault_times;
         let breach = match (
             self.promise.writes,
-            writes_within(moments.down_us, moments.mend_us),
+            writes_within(fault_times.down_us, fault_times.mend_us),
         ) {
             (Writes::GoOn, false) => "no write was acknowledged while the fault lasted",
             (Writes::Wait, true) => "a write was acknowledged with too few copies",
-            _ if !writes_within(moments.mend_us, moments.mended_us) => {
+            _ if !writes_within(fault_times.mend_us, fault_times.mended_us) => {
                 "writes did not resume after the fault"
             }
             _ => return None,
@@ -181,9 +186,9 @@ impl Observed {
 
     /// Explains a time without writes that the trial chose, and not the service, or a promise that has no column.
     fn note(&self, parts: &[Observed]) -> Option<String> {
-        let Moments {
+        let ProbeTimes {
             down_us, mend_us, ..
-        } = self.moments;
+        } = self.fault_times;
         let away = span(mend_us - down_us);
         match self.promise.writes {
             Writes::GoOn if !self.promise.may_fail && self.of_errors().is_none() => {

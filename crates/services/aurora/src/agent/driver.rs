@@ -97,7 +97,7 @@ impl Driven for Member {
             () = self.mount_changed() => {}
             () = exited => {}
             () = Turn::comes_up(self.turn.as_ref()) => {}
-            () = self.bell.notified() => {}
+            () = self.wakeup.notified() => {}
         }
     }
 

@@ -93,7 +93,7 @@ pub(super) struct Member {
     pub(super) upgrading: Option<Upgrading>,
     pub(super) analyzing: Option<Analyzing>,
     /// Notified when a step of the upgrade or of its statistics finishes.
-    pub(super) bell: Arc<Notify>,
+    pub(super) wakeup: Arc<Notify>,
     /// Its place in the node's queue, while it waits there.
     pub(super) turn: Option<Turn>,
     /// The catalog's keys that its driver watches.
@@ -143,7 +143,7 @@ impl Member {
             rest_until: None,
             upgrading: None,
             analyzing: None,
-            bell: Arc::default(),
+            wakeup: Arc::default(),
             turn: None,
             inputs: vec![key_of::<Cluster>("")],
             storage: StorageWatch::default(),

@@ -311,10 +311,10 @@ impl Member {
     /// waits for.
     async fn writer_is_gone(&self, assignment: &Assignment) {
         let catalog = &self.host.base.catalog;
-        let mut bell = catalog.view().subscribe();
+        let mut wakeup = catalog.view().subscribe();
         let is_gone = |cluster: &Cluster| cluster.unwritable.is_some() && !cluster.writer_runs();
         loop {
-            bell.mark_unchanged();
+            wakeup.mark_unchanged();
             match Assignment::at(catalog, &self.resource_id) {
                 Ok(Some(now)) if is_gone(now.cluster()) => return,
                 Ok(_) => {}
@@ -322,7 +322,7 @@ impl Member {
                     tracing::warn!(member = %assignment.name(), error = %e, "a reader's cluster cannot be read")
                 }
             }
-            if bell.changed().await.is_err() {
+            if wakeup.changed().await.is_err() {
                 return std::future::pending().await;
             }
         }

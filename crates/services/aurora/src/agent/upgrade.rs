@@ -90,7 +90,7 @@ impl Member {
             .cluster
             .clone()
             .upgrade_tool(self, assignment, wanted, &place)?;
-        self.upgrading = Some(Upgrading::begin(tool, place, self.bell.clone()));
+        self.upgrading = Some(Upgrading::begin(tool, place, self.wakeup.clone()));
         Ok(())
     }
 
@@ -230,7 +230,7 @@ impl Member {
             return Ok(());
         }
         let Some(analyzing) = &mut self.analyzing else {
-            self.analyzing = Some(Analyzing::begin(server.sql.clone(), self.bell.clone()));
+            self.analyzing = Some(Analyzing::begin(server.sql.clone(), self.wakeup.clone()));
             return Ok(());
         };
         let over = analyzing.is_over().await;

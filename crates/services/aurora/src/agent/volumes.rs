@@ -62,7 +62,7 @@ impl Seen {
 
 /// Reconciles segments and mounts forever.
 pub(super) async fn run(host: Arc<AuroraHost>) {
-    let mut bell = host
+    let mut wakeup = host
         .base
         .catalog
         .view()
@@ -70,7 +70,7 @@ pub(super) async fn run(host: Arc<AuroraHost>) {
     let mut seen = Seen::default();
     let mut all_due = Instant::now();
     loop {
-        bell.mark_unchanged();
+        wakeup.mark_unchanged();
         let assignment = async {
             let mut due = seen.stirring(host.base.catalog.view())?;
             if all_due <= Instant::now() {
@@ -88,7 +88,7 @@ pub(super) async fn run(host: Arc<AuroraHost>) {
             all_due = Instant::now();
         }
         tokio::select! {
-            _ = bell.changed() => {}
+            _ = wakeup.changed() => {}
             () = next_tick(POLL_EVERY) => {}
         }
     }

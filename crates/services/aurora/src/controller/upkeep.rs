@@ -22,12 +22,12 @@ pub async fn run_snapshot_upkeep(
     archive: Option<Archive>,
     owner: ResourceOwner,
 ) {
-    let mut bell = replica
+    let mut wakeup = replica
         .catalog()
         .view()
         .watch(&[key_of::<ClusterSnapshot>(""), key_of::<ClusterBackup>("")]);
     loop {
-        bell.mark_unchanged();
+        wakeup.mark_unchanged();
         let all_done = match poll(&replica, archive.as_ref(), &owner).await {
             Ok(all_done) => all_done,
             Err(e) => {
@@ -36,7 +36,7 @@ pub async fn run_snapshot_upkeep(
             }
         };
         tokio::select! {
-            _ = bell.changed(), if all_done => {}
+            _ = wakeup.changed(), if all_done => {}
             () = tokio::time::sleep(POLL_EVERY) => {}
         }
     }

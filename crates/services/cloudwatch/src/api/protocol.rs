@@ -7,13 +7,20 @@ use quorate_base::UnixMillis;
 use quorate_wire::xml::Element;
 
 /// Fields that are numbers or booleans: a form has only texts.
-const SCALARS: &str = "ActionsEnabled Counts DatapointsToAlarm EvaluationInterval EvaluationPeriods MaxDatapoints MaxRecords \
-    MaxContributorCount Maximum Minimum Period ReturnData SampleCount StorageResolution Sum Threshold Values \
-    Enabled OnlyStartEvaluatingAfterWarmUpPeriodEnds WarmUpPeriodDurationInMinutes";
-const TIMES: &str = "EndDate EndTime StartDate StartTime Timestamp";
+#[rustfmt::skip]
+const SCALARS: &[&str] = &[
+    "ActionsEnabled", "Counts", "DatapointsToAlarm", "EvaluationInterval", "EvaluationPeriods", "MaxDatapoints", "MaxRecords",
+    "MaxContributorCount", "Maximum", "Minimum", "Period", "ReturnData", "SampleCount", "StorageResolution", "Sum", "Threshold",
+    "Values", "Enabled", "OnlyStartEvaluatingAfterWarmUpPeriodEnds", "WarmUpPeriodDurationInMinutes",
+];
+const TIMES: &[&str] = &["EndDate", "EndTime", "StartDate", "StartTime", "Timestamp"];
 /// Fields that are lists: a form gives an empty one as an empty text.
-const LISTS: &str = "AlarmActions AlarmNames AlarmTypes Counts Dimensions EntityMetricData ExtendedStatistics \
-    InsufficientDataActions MetricData MetricDataQueries Metrics OKActions Statistics TagKeys Tags Values";
+#[rustfmt::skip]
+const LISTS: &[&str] = &[
+    "AlarmActions", "AlarmNames", "AlarmTypes", "Counts", "Dimensions", "EntityMetricData", "ExtendedStatistics",
+    "InsufficientDataActions", "MetricData", "MetricDataQueries", "Metrics", "OKActions", "Statistics", "TagKeys", "Tags",
+    "Values",
+];
 
 /// A form as the object that a client of the JSON protocol would have sent.
 pub(super) fn from_form(form: &[u8]) -> Result<Map<String, Value>, Refusal> {
@@ -32,7 +39,7 @@ fn typed(name: &str, text: &str) -> Option<Value> {
         .filter(|part| part.starts_with(|c: char| c.is_ascii_uppercase()));
     let field = fields.next();
     let parent = fields.next();
-    let is_among = |names: &str| names.split(' ').any(|name| Some(name) == field);
+    let is_among = |names: &[&str]| field.is_some_and(|field| names.contains(&field));
     if is_among(LISTS) && text.is_empty() {
         Some(json!([]))
     } else if is_among(SCALARS) || (parent, field) == (Some("MetricData"), Some("Value")) {

@@ -21,9 +21,13 @@ const FUTURE_S_MAX: u64 = 2 * 3_600;
 const MAGNITUDE_MAX: f64 = 2.348e108;
 /// The names of all metrics are held in memory.
 const DIMENSION_BYTES_MAX: usize = 2_048;
-const UNITS: &str = "None Count Percent Seconds Milliseconds Microseconds Bytes Kilobytes Megabytes Gigabytes Terabytes \
-    Bits Kilobits Megabits Gigabits Terabits Count/Second Bytes/Second Kilobytes/Second Megabytes/Second Gigabytes/Second \
-    Terabytes/Second Bits/Second Kilobits/Second Megabits/Second Gigabits/Second Terabits/Second";
+#[rustfmt::skip]
+const UNITS: &[&str] = &[
+    "None", "Count", "Percent", "Seconds", "Milliseconds", "Microseconds", "Bytes", "Kilobytes", "Megabytes", "Gigabytes",
+    "Terabytes", "Bits", "Kilobits", "Megabits", "Gigabits", "Terabits", "Count/Second", "Bytes/Second", "Kilobytes/Second",
+    "Megabytes/Second", "Gigabytes/Second", "Terabytes/Second", "Bits/Second", "Kilobits/Second", "Megabits/Second",
+    "Gigabits/Second", "Terabits/Second",
+];
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -91,10 +95,14 @@ impl Request<'_> {
             datum.metric.namespace.clone_from(namespace);
             datum.check_names()?;
             let unit = UNITS
-                .split(' ')
+                .iter()
+                .copied()
                 .find(|unit| *unit == datum.unit.as_deref().unwrap_or("None"));
             let unit = unit.ok_or_else(|| {
-                invalid_value(format!("The parameter Unit must be one of: {UNITS}."))
+                invalid_value(format!(
+                    "The parameter Unit must be one of: {}.",
+                    UNITS.join(" ")
+                ))
             })?;
             let at_s = datum.period(self.region.history.recorder.minute_s())?;
             let summary = datum.summary()?;

@@ -132,13 +132,13 @@ fn text(of: &str, mut raw: &[u8]) -> Coded<String> {
         "float4" => format!("{:?}", raw.try_get_f32()?),
         "float8" => format!("{:?}", raw.try_get_f64()?),
         "numeric" => numeric(raw)?,
-        "date" => moment(
+        "date" => timestamp(
             i64::from(raw.try_get_i32()?).saturating_mul(DAY_MICROS),
             "%F",
         )?,
         "time" if raw == DAY_MICROS.to_be_bytes() => String::from("24:00:00"),
-        "time" => moment(raw.try_get_i64()?, "%T%.f")?,
-        "timestamp" | "timestamptz" => moment(raw.try_get_i64()?, "%F %T%.f")?,
+        "time" => timestamp(raw.try_get_i64()?, "%T%.f")?,
+        "timestamp" | "timestamptz" => timestamp(raw.try_get_i64()?, "%F %T%.f")?,
         "uuid" => {
             let digits = format!("{:032x}", raw.try_get_u128()?);
             [0..8, 8..12, 12..16, 16..20, 20..32]
@@ -207,7 +207,7 @@ fn range(of: &Type, raw: &[u8]) -> Coded<String> {
     ))
 }
 
-fn moment(micros: i64, format: &str) -> Coded<String> {
+fn timestamp(micros: i64, format: &str) -> Coded<String> {
     const EPOCH: DateTime = date(2000, 1, 1).at(0, 0, 0, 0);
     Ok(match micros {
         i64::MAX => String::from("infinity"),

@@ -6,7 +6,7 @@ use quorate_kms::{KeyError, Lock, LockCause, require_usable};
 
 use crate::api::context::Context;
 use crate::api::error::ApiError;
-use crate::api::shown::seconds;
+use crate::api::response::seconds;
 use crate::model::{TableRecord, TableStatus};
 
 impl Context<'_> {

@@ -73,7 +73,7 @@ impl Archiver<'_> {
         }));
         self.note(&chain).await?;
         let tap = self.backup().tap;
-        let moment = self.backup().moment;
+        let point_in_time = self.backup().point_in_time;
         for extent in extents
             .iter()
             .filter(|extent| extent.log.kept(tap) != Some(extent.log.next))
@@ -83,7 +83,7 @@ impl Archiver<'_> {
         }
         if matches!(self.backup().kind, BackupKind::Continuous(_)) {
             self.forget_old().await?;
-        } else if moment.is_some_and(|moment| chain.reaches(moment)) {
+        } else if point_in_time.is_some_and(|point_in_time| chain.reaches(point_in_time)) {
             close(&self.site.catalog, &self.stored, BackupState::Whole).await?;
         }
         Ok(())
@@ -102,13 +102,13 @@ impl Archiver<'_> {
             let last = Backup {
                 kind: BackupKind::OfDeleted,
                 final_size: Some(self.measure().await?),
-                moment: None,
+                point_in_time: None,
                 table,
                 ..self.backup().clone()
             };
             self.replace(last).await?;
         }
-        if self.backup().moment.is_none() {
+        if self.backup().point_in_time.is_none() {
             fix_point(catalog, &self.site.calls, self.backup()).await?;
         }
         Ok(())

@@ -168,14 +168,14 @@ impl Files<'_> {
             "itemCount": self.tally.items,
             "outputFormat": export.encoding.name(),
         });
-        let moment = json!(export.of.moment.to_iso8601());
+        let point_in_time = json!(export.of.point_in_time.to_iso8601());
         if let Some(increment) = export.increment {
             summary["exportType"] = json!("INCREMENTAL_EXPORT");
             summary["exportFromTime"] = json!(increment.from.to_iso8601());
-            summary["exportToTime"] = moment;
+            summary["exportToTime"] = point_in_time;
             summary["outputView"] = json!(increment.view());
         } else {
-            summary["exportTime"] = moment;
+            summary["exportTime"] = point_in_time;
         }
         summary
     }

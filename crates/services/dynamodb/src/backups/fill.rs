@@ -80,10 +80,10 @@ async fn serving(
     name: &str,
     table_id: &str,
 ) -> Result<(Stored<TableRecord>, Partitions), JobError> {
-    let mut bell = site.catalog.view().subscribe();
+    let mut wakeup = site.catalog.view().subscribe();
     let deadline = Instant::now() + SERVING_WAIT;
     loop {
-        bell.mark_unchanged();
+        wakeup.mark_unchanged();
         let table = site.catalog.read::<TableRecord>(name).await?;
         let table = table.filter(|t| t.record.table_id == table_id && t.record.filling.is_some());
         let table = table.ok_or(RouteError::Gone)?;
@@ -93,7 +93,7 @@ async fn serving(
         if !partitions.is_empty() && partitions.iter().all(serves) {
             return Ok((table, partitions));
         }
-        if !matches!(timeout_at(deadline, bell.changed()).await, Ok(Ok(()))) {
+        if !matches!(timeout_at(deadline, wakeup.changed()).await, Ok(Ok(()))) {
             let why = String::from("the table's partitions do not serve");
             return Err(RouteError::Unavailable(why).into());
         }

@@ -18,7 +18,7 @@ pub(super) struct BackupReader<'a> {
     site: &'a Site,
     far: Option<Neighbour>,
     pub(super) backup: Backup,
-    moment: UnixMillis,
+    point_in_time: UnixMillis,
     changed: NetChanges,
     _folder: TempDir,
 }
@@ -29,7 +29,7 @@ impl<'a> BackupReader<'a> {
         site: &'a Site,
         of: &BackupPoint,
     ) -> Result<BackupReader<'a>, JobError> {
-        let mut bell = site.catalog.view().subscribe();
+        let mut wakeup = site.catalog.view().subscribe();
         let far = of
             .region
             .as_ref()
@@ -44,12 +44,12 @@ impl<'a> BackupReader<'a> {
                     .map(|stored| stored.record),
             };
             match backup {
-                Some(backup) if backup.chain.reaches(of.moment) => break backup,
+                Some(backup) if backup.chain.reaches(of.point_in_time) => break backup,
                 Some(backup) if backup.state == BackupState::Open && far.is_some() => {
                     tokio::time::sleep(ASK_EVERY).await
                 }
                 Some(backup) if backup.state == BackupState::Open => {
-                    bell.changed().await.map_err(|_| JobError::Overtaken)?
+                    wakeup.changed().await.map_err(|_| JobError::Overtaken)?
                 }
                 _ => return Err(JobError::NotCovered),
             }
@@ -59,7 +59,7 @@ impl<'a> BackupReader<'a> {
             site,
             far,
             backup,
-            moment: of.moment,
+            point_in_time: of.point_in_time,
             changed: NetChanges::open(folder.path())?,
             _folder: folder,
         })
@@ -73,9 +73,9 @@ impl<'a> BackupReader<'a> {
         &self,
         mut each: impl AsyncFnMut(Change) -> Result<(), JobError>,
     ) -> Result<(), JobError> {
-        let base = self.read_log(self.moment, |mut change| {
+        let base = self.read_log(self.point_in_time, |mut change| {
             let old = change.old.take();
-            if change.stamp_ms > self.moment.0 {
+            if change.stamp_ms > self.point_in_time.0 {
                 if self.changed.has(&change)? {
                     return Ok(());
                 }
@@ -125,7 +125,7 @@ impl<'a> BackupReader<'a> {
         each: impl AsyncFnMut(Change) -> Result<(), JobError>,
     ) -> Result<(), JobError> {
         let keep = |change: Change| {
-            if (from.0..self.moment.0).contains(&change.stamp_ms) {
+            if (from.0..self.point_in_time.0).contains(&change.stamp_ms) {
                 self.changed.add(change)?;
             }
             Ok(())
@@ -150,7 +150,7 @@ impl<'a> BackupReader<'a> {
             while let Some(changes) = file.next().await? {
                 changes.into_iter().try_for_each(&each)?;
             }
-            if number + 1 >= base.log.end && file.end.settled_ms > self.moment.0 {
+            if number + 1 >= base.log.end && file.end.settled_ms > self.point_in_time.0 {
                 break;
             }
         }

@@ -12,10 +12,10 @@ pub(crate) async fn fix_point(
     calls: &PartitionCalls,
     backup: &Backup,
 ) -> Result<Backup, RouteError> {
-    let moment = calls.fix_point(&backup.table_name, &backup.table).await?;
+    let point_in_time = calls.fix_point(&backup.table_name, &backup.table).await?;
     let set = |now: &mut Backup| {
-        let is_open = now.moment.is_none() && now.kind == backup.kind;
-        now.moment = Some(moment);
+        let is_open = now.point_in_time.is_none() && now.kind == backup.kind;
+        now.point_in_time = Some(point_in_time);
         is_open
     };
     Ok(catalog.update(&backup.id(), set).await?.record)

@@ -179,11 +179,11 @@ pub fn run_backups(voter: Arc<Replica>, site: Site) -> Boxed<'static, ()> {
             _ => {}
         }
         let site = Arc::new(site);
-        let mut bell = site.catalog.view().watch(&[String::from("dynamodb/")]);
+        let mut wakeup = site.catalog.view().watch(&[String::from("dynamodb/")]);
         let mut records = Records::default();
         let mut steps = BTreeMap::new();
         loop {
-            bell.mark_unchanged();
+            wakeup.mark_unchanged();
             let leads = voter.sessions().is_ok();
             if !leads {
                 steps.retain(|job: &Job, step: &mut Step| {
@@ -201,7 +201,7 @@ pub fn run_backups(voter: Arc<Replica>, site: Site) -> Boxed<'static, ()> {
             site.fills
                 .send_replace(running.filter_map(|(job, _)| job.fill()).collect());
             tokio::select! {
-                _ = bell.changed() => {}
+                _ = wakeup.changed() => {}
                 () = next_tick(POLL_EVERY) => {}
             }
         }

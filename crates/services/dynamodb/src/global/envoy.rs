@@ -26,11 +26,11 @@ const ROUND_SOON: Duration = Duration::from_millis(200);
 pub fn run_envoys(voter: Arc<Replica>, region: Arc<Region>) -> Boxed<'static, ()> {
     Box::pin(async move {
         let view = region.catalog.view();
-        let mut bell = view.watch(&[key_of::<TableRecord>("")]);
+        let mut wakeup = view.watch(&[key_of::<TableRecord>("")]);
         let mut tables = Mirror::<TableRecord>::default();
         let mut envoys = BTreeMap::new();
         loop {
-            bell.mark_unchanged();
+            wakeup.mark_unchanged();
             let mut before = std::mem::take(&mut envoys);
             if voter.sessions().is_ok() {
                 if let Err(error) = tables.refresh(view) {
@@ -56,7 +56,7 @@ pub fn run_envoys(voter: Arc<Replica>, region: Arc<Region>) -> Boxed<'static, ()
             }
             drop(before);
             tokio::select! {
-                _ = bell.changed() => {}
+                _ = wakeup.changed() => {}
                 () = next_tick(POLL_EVERY) => {}
             }
         }
@@ -73,7 +73,7 @@ impl TableEnvoy {
     async fn run(self) {
         let mut rounds = Rounds::default();
         let mut last = Ok(());
-        let mut bell = self.region.catalog.view().subscribe();
+        let mut wakeup = self.region.catalog.view().subscribe();
         loop {
             let before = self.known();
             let round = rounds.next(&self).await;
@@ -84,7 +84,7 @@ impl TableEnvoy {
             let is_changing = before
                 .as_ref()
                 .is_ok_and(|global| global.group.is_changing());
-            let news = async { while self.known() == before && bell.changed().await.is_ok() {} };
+            let news = async { while self.known() == before && wakeup.changed().await.is_ok() {} };
             // Either way the next round is due.
             let _ = timeout(if is_changing { ROUND_SOON } else { ROUND_EVERY }, news).await;
         }

@@ -90,7 +90,7 @@ pub(crate) struct Reach {
 pub(crate) struct Duties {
     reach: Reach,
     /// Notified when a task finishes, to trigger the next poll.
-    bell: Arc<Notify>,
+    wakeup: Arc<Notify>,
     /// The size at which a partition is split.
     split_bytes: u64,
     split_heat: HeatLimits,
@@ -101,13 +101,13 @@ pub(crate) struct Duties {
 impl Duties {
     pub(crate) fn new(
         reach: Reach,
-        bell: Arc<Notify>,
+        wakeup: Arc<Notify>,
         split_bytes: u64,
         split_heat: HeatLimits,
     ) -> Duties {
         Duties {
             reach,
-            bell,
+            wakeup,
             split_bytes,
             split_heat,
             expiry: HashMap::new(),
@@ -147,13 +147,13 @@ impl Duties {
             if record.index == IndexNumber::TABLE {
                 let replica = replica.clone();
                 let region = self.reach.region.clone();
-                Seat { replica, region }.poll(table, &self.bell);
+                Seat { replica, region }.poll(table, &self.wakeup);
             }
             if replica.busy.load(Ordering::Acquire) {
                 continue;
             }
             let describes = describes(&replica, leadership.term, record, table);
-            let expires = self.expiry_due(replica.number, &table.record, record);
+            let expires = self.ttl_sweep_due(replica.number, &table.record, record);
             let table = &table.record;
             let split_bytes = self.split_bytes;
             let due = Work::due(&replica, record, table, split_bytes, describes, expires);
@@ -164,13 +164,13 @@ impl Duties {
                 continue;
             }
             let reach = self.reach.clone();
-            let bell = self.bell.clone();
+            let wakeup = self.wakeup.clone();
             tokio::spawn(async move {
                 if let Err(e) = work.carry_out(&reach, &replica).await {
                     tracing::debug!(partition = %replica.number, error = %e, "a background task is postponed");
                 }
                 replica.busy.store(false, Ordering::Release);
-                bell.notify_one();
+                wakeup.notify_one();
             });
         }
     }
@@ -181,13 +181,13 @@ impl Duties {
             return;
         }
         let catalog = self.reach.catalog.clone();
-        let bell = self.bell.clone();
+        let wakeup = self.wakeup.clone();
         let replica = replica.clone();
         tokio::spawn(async move {
             let driven = moves::drive(&catalog, &replica).await;
             replica.moves.store(false, Ordering::Release);
             match driven {
-                Ok(true) => bell.notify_one(),
+                Ok(true) => wakeup.notify_one(),
                 Ok(false) => {}
                 Err(e) => {
                     tracing::debug!(partition = %replica.number, error = %e, "a move is postponed");
@@ -208,12 +208,12 @@ impl Duties {
         };
         replica.trims.store(true, Ordering::Release);
         let replica = replica.clone();
-        let bell = self.bell.clone();
+        let wakeup = self.wakeup.clone();
         tokio::spawn(async move {
             let done: Result<(), DutyError> = async { Ok(replica.carry_out(&due?).await?) }.await;
             replica.trims.store(false, Ordering::Release);
             match done {
-                Ok(()) => bell.notify_one(),
+                Ok(()) => wakeup.notify_one(),
                 Err(e) => {
                     tracing::debug!(partition = %replica.number, error = %e, "changes are trimmed later")
                 }
@@ -221,7 +221,7 @@ impl Duties {
         });
     }
 
-    fn expiry_due(
+    fn ttl_sweep_due(
         &mut self,
         number: PartitionNumber,
         table: &TableRecord,

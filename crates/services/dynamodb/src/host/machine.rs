@@ -60,7 +60,7 @@ pub struct SplitDone {
 
 /// Listeners for the state machine's events.
 #[derive(Clone)]
-pub(crate) struct Bells {
+pub(crate) struct Wakeups {
     /// Splits that were applied.
     pub(crate) splits: mpsc::UnboundedSender<SplitDone>,
     /// Notified when an outbox has entries.
@@ -71,15 +71,15 @@ pub(crate) struct Bells {
 pub(crate) struct PartitionMachine {
     partition: Partition,
     store: Store,
-    bells: Bells,
+    wakeups: Wakeups,
 }
 
 impl PartitionMachine {
-    pub(crate) fn new(partition: Partition, store: Store, bells: Bells) -> PartitionMachine {
+    pub(crate) fn new(partition: Partition, store: Store, wakeups: Wakeups) -> PartitionMachine {
         PartitionMachine {
             partition,
             store,
-            bells,
+            wakeups,
         }
     }
 
@@ -91,7 +91,7 @@ impl PartitionMachine {
         for effect in decoded {
             if let Effect::Split { right, .. } = effect {
                 // Nobody listens any more when the node is about to end.
-                let _ = self.bells.splits.send(SplitDone {
+                let _ = self.wakeups.splits.send(SplitDone {
                     left: PartitionNumber(self.partition.id().0),
                     right: PartitionNumber(right.0),
                     voters: voters.clone(),
@@ -138,7 +138,7 @@ impl DurableMachine for PartitionMachine {
             self.tell_of_splits(&bytes, mark)?;
         }
         if self.partition.stats().outbox > 0 {
-            self.bells.work.notify_one();
+            self.wakeups.work.notify_one();
         }
         Ok(fates)
     }

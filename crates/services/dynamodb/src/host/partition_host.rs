@@ -23,7 +23,7 @@ use crate::global::Region;
 use crate::host::duties::{Duties, Reach};
 use crate::host::heat::HeatLimits;
 use crate::host::known::{ITEMS_FORMAT, Known, Scope};
-use crate::host::machine::{Bells, SplitDone};
+use crate::host::machine::{SplitDone, Wakeups};
 use crate::host::replicas::Replicas;
 use crate::host::seat::Seat;
 use crate::host::seeds::Arriving;
@@ -92,7 +92,7 @@ pub struct PartitionHost {
     /// The id of the data folder that holds this node's replicas.
     pub(super) home: HomeId,
     pub(super) replicas: Arc<Replicas>,
-    pub(super) bells: Bells,
+    pub(super) wakeups: Wakeups,
     /// Partitions of which something was on disk when the host was opened or came as a seed, and was not removed since.
     leftovers: Mutex<BTreeSet<PartitionNumber>>,
     split_done: Mutex<Option<mpsc::UnboundedReceiver<SplitDone>>>,
@@ -144,7 +144,7 @@ impl PartitionHost {
                 home,
                 replicas: Arc::default(),
                 leftovers: Mutex::new(leftovers),
-                bells: Bells {
+                wakeups: Wakeups {
                     splits,
                     work: Arc::new(Notify::new()),
                 },
@@ -270,7 +270,7 @@ impl PartitionHost {
                 .expect("no holder panics")
                 .take()
                 .expect("a host runs once");
-            let mut bell = self.catalog.view().watch(&[String::from("dynamodb/")]);
+            let mut wakeup = self.catalog.view().watch(&[String::from("dynamodb/")]);
             let mut known = Known::default();
             let reach = Reach {
                 recorder: self.config.recorder.clone(),
@@ -284,12 +284,12 @@ impl PartitionHost {
             };
             let bytes = self.config.split_bytes;
             let heat = self.config.split_heat;
-            let mut duties = Duties::new(reach, self.bells.work.clone(), bytes, heat);
+            let mut duties = Duties::new(reach, self.wakeups.work.clone(), bytes, heat);
             let telling = tokio::spawn(self.clone().tell_home());
             let reclaiming = tokio::spawn(super::reclaim::reclaim(self.store.clone()));
             let mut is_routine = true;
             loop {
-                bell.mark_unchanged();
+                wakeup.mark_unchanged();
                 let scope = self.poll(&mut known, is_routine).await.unwrap_or_else(|e| {
                     tracing::warn!(error = %e, "the partitions that the catalog assigns could not be started");
                     Scope::All
@@ -303,9 +303,9 @@ impl PartitionHost {
                 };
                 is_routine = true;
                 tokio::select! {
-                    _ = bell.changed() => is_routine = false,
+                    _ = wakeup.changed() => is_routine = false,
                     Some(done) = split_done.recv() => self.start_right_half(done).await,
-                    () = self.bells.work.notified() => {}
+                    () = self.wakeups.work.notified() => {}
                     () = next_tick(period) => {}
                     () = stop.cancelled() => break,
                 }

@@ -110,7 +110,7 @@ impl Seat {
     }
 
     /// Starts what the table's record makes due. It runs beside the other duties: a cut may last for days.
-    pub(super) fn poll(self, table: &Stored<TableRecord>, bell: &Arc<Notify>) {
+    pub(super) fn poll(self, table: &Stored<TableRecord>, wakeup: &Arc<Notify>) {
         let plan = match &table.record.global {
             Some(global) => global.group.plan(),
             // It stays closed to writes.
@@ -121,11 +121,11 @@ impl Seat {
         let revision = table.revision.0;
         let seat = self.clone();
         if sharing.lacks(revision, &plan) {
-            self.start(|state| &state.plans, bell, async move {
+            self.start(|state| &state.plans, wakeup, async move {
                 protocol::follow(&seat, revision, &plan).await
             });
         } else if protocol::has_work(&sharing) {
-            self.start(|state| &state.sends, bell, async move {
+            self.start(|state| &state.sends, wakeup, async move {
                 protocol::keep(&seat, &seat.replica.seat.progress).await
             });
         }
@@ -134,18 +134,18 @@ impl Seat {
     fn start(
         self,
         flag: fn(&SeatState) -> &AtomicBool,
-        bell: &Arc<Notify>,
+        wakeup: &Arc<Notify>,
         work: impl Future<Output = Result<(), Trouble>> + Send + 'static,
     ) {
         if flag(&self.replica.seat).swap(true, Ordering::AcqRel) {
             return;
         }
-        let bell = bell.clone();
+        let wakeup = wakeup.clone();
         tokio::spawn(async move {
             let done = work.await;
             flag(&self.replica.seat).store(false, Ordering::Release);
             match done {
-                Ok(()) => bell.notify_one(),
+                Ok(()) => wakeup.notify_one(),
                 Err(error) => {
                     tracing::debug!(partition = %self.replica.number, %error, "other regions are served later")
                 }

@@ -9,7 +9,7 @@ use quorate_consensus::{DurableMachine, HostedGroup};
 use quorate_dynamo_lang::Item;
 use quorate_dynamo_store::{Effect, Partition, PartitionId, SplitPlan, Store, WriteOp};
 
-use crate::host::machine::{Bells, PartitionMachine, SplitDone};
+use crate::host::machine::{PartitionMachine, SplitDone, Wakeups};
 use crate::host::replica::Replica;
 use crate::messages::{Answer, Freshness, NotWritten, Op, Refusal};
 use crate::model::PartitionNumber;
@@ -22,8 +22,8 @@ pub fn machine(
     splits: mpsc::UnboundedSender<SplitDone>,
 ) -> Arc<dyn DurableMachine> {
     let work = Arc::new(Notify::new());
-    let bells = Bells { splits, work };
-    Arc::new(PartitionMachine::new(partition, store, bells))
+    let wakeups = Wakeups { splits, work };
+    Arc::new(PartitionMachine::new(partition, store, wakeups))
 }
 
 /// Why a replica did not do what it was asked for. Only after `Unknown` may it have been done.

@@ -72,7 +72,7 @@ impl PartitionHost {
     ) -> Result<(), PollError> {
         let id = GroupId(number.0);
         let machine =
-            PartitionMachine::new(partition.clone(), self.store.clone(), self.bells.clone());
+            PartitionMachine::new(partition.clone(), self.store.clone(), self.wakeups.clone());
         let machine = Arc::new(machine);
         let joined = matches!(beginning, Beginning::Late);
         let group = match beginning {
@@ -82,7 +82,7 @@ impl PartitionHost {
         };
         let group = group?;
         let mut leadership = group.watch_leadership();
-        let bell = self.bells.work.clone();
+        let wakeup = self.wakeups.work.clone();
         let replica = Replica::new(number, partition, group, joined);
         self.replicas.insert(replica);
         // A new table is ACTIVE once its first leaders have reported.
@@ -92,7 +92,7 @@ impl PartitionHost {
                 .await
                 .is_ok_and(|now| now.own)
             {
-                bell.notify_one();
+                wakeup.notify_one();
             }
         });
         Ok(())

@@ -73,13 +73,13 @@ pub(crate) struct Chain {
 
 impl Chain {
     /// Whether all that happened up to a point in time is archived.
-    pub(crate) fn reaches(&self, moment: UnixMillis) -> bool {
-        self.end.settled_ms > moment.0
+    pub(crate) fn reaches(&self, point_in_time: UnixMillis) -> bool {
+        self.end.settled_ms > point_in_time.0
     }
 
     /// The base that leaves the least log to read for a point in time.
-    pub(crate) fn base_for(&self, moment: UnixMillis) -> Option<&Base> {
-        self.bases.iter().rfind(|base| base.from <= moment)
+    pub(crate) fn base_for(&self, point_in_time: UnixMillis) -> Option<&Base> {
+        self.bases.iter().rfind(|base| base.from <= point_in_time)
     }
 
     /// The chain without the bases that no restore to `earliest` or later needs.
@@ -104,7 +104,8 @@ pub struct Backup {
     /// Its lifecycle state.
     pub state: BackupState,
     /// Its point in time; for a continuous backup, the earliest. None until every partition has the tap.
-    pub(crate) moment: Option<UnixMillis>,
+    #[serde(rename = "moment")]
+    pub(crate) point_in_time: Option<UnixMillis>,
     pub(crate) chain: Chain,
     /// Items and bytes of its table when that was deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -129,7 +130,7 @@ impl Backup {
             table: table.clone(),
             kind,
             state: BackupState::Open,
-            moment: None,
+            point_in_time: None,
             chain: Chain::default(),
             final_size: None,
             trouble: None,
@@ -147,12 +148,14 @@ impl Backup {
     }
 
     pub(crate) fn created_at(&self) -> UnixMillis {
-        self.moment.unwrap_or(UnixMillis(self.tap.0))
+        self.point_in_time.unwrap_or(UnixMillis(self.tap.0))
     }
 
     pub(crate) fn expires_at(&self) -> Option<UnixMillis> {
-        let moment = self.moment.filter(|_| self.kind == BackupKind::OfDeleted)?;
-        Some(UnixMillis(moment.0 + DAYS_MAX * DAY_MS))
+        let point_in_time = self
+            .point_in_time
+            .filter(|_| self.kind == BackupKind::OfDeleted)?;
+        Some(UnixMillis(point_in_time.0 + DAYS_MAX * DAY_MS))
     }
 
     /// The earliest restorable time, and the latest archived one.
@@ -186,7 +189,8 @@ impl Record for Backup {
 pub struct BackupPoint {
     pub(crate) backup: String,
     pub(crate) table_name: String,
-    pub(crate) moment: UnixMillis,
+    #[serde(rename = "moment")]
+    pub(crate) point_in_time: UnixMillis,
     /// The backup's region, if that is another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) region: Option<RegionName>,

@@ -57,7 +57,7 @@ impl Settings {
                 .collect(),
             attributes: table.attributes.clone(),
             throughput: table.throughput.clone(),
-            ttl_attribute: table.expiry_asked().cloned(),
+            ttl_attribute: table.requested_ttl().cloned(),
             sse_key_arn: table.sse_key_arn.clone(),
             stream: table.taps.open_stream().map(|stream| stream.view),
         }
@@ -87,7 +87,7 @@ impl Settings {
         if table.billing == Billing::Provisioned && self.throughput.write == 0 {
             (table.billing, table.on_demand_since) = (Billing::PayPerRequest, Some(now));
         }
-        let switch = match (&self.ttl_attribute, table.expiry_asked()) {
+        let switch = match (&self.ttl_attribute, table.requested_ttl()) {
             (Some(wanted), has) if has != Some(wanted) => {
                 Some((wanted.clone(), TtlStatus::Enabling))
             }

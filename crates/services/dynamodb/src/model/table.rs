@@ -348,7 +348,7 @@ impl TableRecord {
     }
 
     /// The TTL attribute, if TTL is enabled or being enabled.
-    pub(crate) fn expiry_asked(&self) -> Option<&String> {
+    pub(crate) fn requested_ttl(&self) -> Option<&String> {
         let ttl = self.ttl.as_ref()?;
         matches!(ttl.status, TtlStatus::Enabling | TtlStatus::Enabled).then_some(&ttl.attribute)
     }

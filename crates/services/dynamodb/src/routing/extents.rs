@@ -67,12 +67,12 @@ impl PartitionCalls {
         table: &TableRecord,
     ) -> Result<UnixMillis, RouteError> {
         let extents = self.extents(name, table, Some(0)).await?;
-        let moment = extents
+        let point_in_time = extents
             .iter()
             .map(|extent| extent.log.clock_ms)
             .max()
             .unwrap_or(0);
-        self.extents(name, table, Some(moment + 1)).await?;
-        Ok(UnixMillis(moment))
+        self.extents(name, table, Some(point_in_time + 1)).await?;
+        Ok(UnixMillis(point_in_time))
     }
 }

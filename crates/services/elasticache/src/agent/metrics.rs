@@ -19,43 +19,51 @@ use crate::model::{Cache, CacheKind, Shard};
 use crate::offerings::find_node_type;
 
 /// Metrics that are one of an engine's own figures: name, unit, Redis' field and Memcached's.
-const LEVELS: [(&str, &str, &str); 6] = [
-    ("SaveInProgress", "Count", "rdb_bgsave_in_progress"),
-    ("CurrConnections", "Count", "user_connections"),
-    ("CurrItems", "Count", "keys curr_items"),
-    ("BytesUsedForCache", "Bytes", "used_memory"),
-    ("BytesUsedForCacheItems", "Bytes", "bytes"),
+const LEVELS: [(&str, &str, &[&str]); 6] = [
+    ("SaveInProgress", "Count", &["rdb_bgsave_in_progress"]),
+    ("CurrConnections", "Count", &["user_connections"]),
+    ("CurrItems", "Count", &["keys", "curr_items"]),
+    ("BytesUsedForCache", "Bytes", &["used_memory"]),
+    ("BytesUsedForCacheItems", "Bytes", &["bytes"]),
     (
         "MemoryFragmentationRatio",
         "None",
-        "mem_fragmentation_ratio",
+        &["mem_fragmentation_ratio"],
     ),
 ];
 /// Metrics that are the increase of one of the engine's counters.
-const RISES: [(&str, &str, &str); 12] = [
-    ("ReplicationBytes", "Bytes", "total_net_repl_output_bytes"),
-    ("ElastiCacheProcessingUnits", "Count", "ecpus"),
-    ("ThrottledCmds", "Count", "throttled"),
-    ("Evictions", "Count", "evicted_keys evictions"),
-    ("Reclaimed", "Count", "expired_keys reclaimed"),
-    ("CacheHits", "Count", "keyspace_hits"),
-    ("CacheMisses", "Count", "keyspace_misses"),
-    ("GetHits", "Count", "get_hits"),
-    ("GetMisses", "Count", "get_misses"),
+const RISES: [(&str, &str, &[&str]); 12] = [
+    (
+        "ReplicationBytes",
+        "Bytes",
+        &["total_net_repl_output_bytes"],
+    ),
+    ("ElastiCacheProcessingUnits", "Count", &["ecpus"]),
+    ("ThrottledCmds", "Count", &["throttled"]),
+    ("Evictions", "Count", &["evicted_keys", "evictions"]),
+    ("Reclaimed", "Count", &["expired_keys", "reclaimed"]),
+    ("CacheHits", "Count", &["keyspace_hits"]),
+    ("CacheMisses", "Count", &["keyspace_misses"]),
+    ("GetHits", "Count", &["get_hits"]),
+    ("GetMisses", "Count", &["get_misses"]),
     (
         "NewConnections",
         "Count",
-        "total_connections_received total_connections minus_own_connections",
+        &[
+            "total_connections_received",
+            "total_connections",
+            "minus_own_connections",
+        ],
     ),
     (
         "NetworkBytesIn",
         "Bytes",
-        "total_net_input_bytes bytes_read",
+        &["total_net_input_bytes", "bytes_read"],
     ),
     (
         "NetworkBytesOut",
         "Bytes",
-        "total_net_output_bytes bytes_written",
+        &["total_net_output_bytes", "bytes_written"],
     ),
 ];
 const LAG_POLL: Duration = Duration::from_millis(10);
@@ -157,12 +165,15 @@ impl Reading {
             (
                 "CPUUtilization",
                 "Percent",
-                size.and_then(|size| busy("cpu", host.cpus.min(size.vcpus.into()))),
+                size.and_then(|size| busy(&["cpu"], host.cpus.min(size.vcpus.into()))),
             ),
             (
                 "EngineCPUUtilization",
                 "Percent",
-                busy("used_cpu_sys_main_thread used_cpu_user_main_thread", 1.0),
+                busy(
+                    &["used_cpu_sys_main_thread", "used_cpu_user_main_thread"],
+                    1.0,
+                ),
             ),
             ("DatabaseMemoryUsagePercentage", "Percent", full(0.0)),
             (
@@ -178,21 +189,21 @@ impl Reading {
             (
                 "CacheHitRate",
                 "Percent",
-                rise("keyspace_hits")
-                    .zip(rise("keyspace_hits keyspace_misses"))
+                rise(&["keyspace_hits"])
+                    .zip(rise(&["keyspace_hits", "keyspace_misses"]))
                     .map(|(hits, all)| 100.0 * hits / all),
             ),
             ("FreeableMemory", "Bytes", free),
             ("SwapUsage", "Bytes", self.get("swap")),
         ];
-        figures.extend(LEVELS.map(|(name, unit, fields)| (name, unit, self.get(fields))));
+        figures.extend(LEVELS.map(|(name, unit, fields)| (name, unit, self.sum(fields))));
         figures.extend(RISES.map(|(name, unit, fields)| (name, unit, rise(fields))));
         figures
     }
 
     /// The increase of these counters since `before`. None after a user has reset the statistics.
-    fn rise(&self, before: &Reading, fields: &str) -> Option<f64> {
-        Some(self.get(fields)? - before.get(fields).unwrap_or(0.0)).filter(|rise| *rise >= 0.0)
+    fn rise(&self, before: &Reading, fields: &[&str]) -> Option<f64> {
+        Some(self.sum(fields)? - before.sum(fields).unwrap_or(0.0)).filter(|rise| *rise >= 0.0)
     }
 
     /// As at AWS, a kind of command has no metrics until its first use.
@@ -208,9 +219,9 @@ impl Reading {
             .filter(|(name, _)| self.get(name) > Some(0.0))
         {
             let latency = format!("{name}Latency");
-            let calls = self.rise(before, name);
+            let calls = self.rise(before, &[name]);
             let each_us = self
-                .rise(before, &latency)
+                .rise(before, &[&latency])
                 .zip(calls)
                 .map(|(us, calls)| us / calls);
             recorder.sample(
@@ -221,11 +232,15 @@ impl Reading {
         }
     }
 
+    fn get(&self, field: &str) -> Option<f64> {
+        self.0.get(field).copied()
+    }
+
     /// The sum of those of these fields that the engine has.
-    fn get(&self, fields: &str) -> Option<f64> {
+    fn sum(&self, fields: &[&str]) -> Option<f64> {
         fields
-            .split(' ')
-            .filter_map(|field| self.0.get(field).copied())
+            .iter()
+            .filter_map(|field| self.get(field))
             .reduce(|a, b| a + b)
     }
 }

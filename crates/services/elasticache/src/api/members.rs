@@ -8,7 +8,7 @@ use quorate_wire::members::{
 use crate::model::{CacheKind, PendingChanges, Settings};
 use crate::offerings::find_node_type;
 
-const PAGE: &str = "Marker MaxRecords";
+const PAGE: &[&str] = &["Marker", "MaxRecords"];
 
 /// The table that has the settings of a cache.
 #[must_use]
@@ -29,59 +29,65 @@ fn is_node_type(name: &str) -> Result<(), String> {
 /// The rows that replication groups and cache clusters have in common.
 #[rustfmt::skip]
 const CACHES: &[Row] = &[
-    acted("ApplyImmediately", "M"),
+    acted(&["ApplyImmediately"], "M"),
     flag("AutoMinorVersionUpgrade", "CM").or("true").recorded(),
     checked("CacheNodeType", "CM", is_node_type).inherited().pending(),
-    acted("CacheParameterGroupName Engine EngineVersion PreferredMaintenanceWindow SnapshotWindow", "CM"),
+    acted(&["CacheParameterGroupName", "Engine", "EngineVersion", "PreferredMaintenanceWindow", "SnapshotWindow"], "CM"),
     list("CacheSecurityGroupNames", "CM", "CacheSecurityGroupName").recorded(),
-    recorded("CacheSubnetGroupName", "C").or("default"),
-    acted("FinalSnapshotIdentifier", "D"),
+    recorded(&["CacheSubnetGroupName"], "C").or("default"),
+    acted(&["FinalSnapshotIdentifier"], "D"),
     only("IpDiscovery", "CM", &["ipv4"], "endpoints have IPv4 addresses").shown(),
-    acted("LogDeliveryConfigurations", "CM"),
+    acted(&["LogDeliveryConfigurations"], "CM"),
     acted(PAGE, "L"),
     only("NetworkType", "C", &["ipv4"], "endpoints have IPv4 addresses").shown(),
     text("NotificationTopicArn", "CM").hidden(),
     words("NotificationTopicStatus", "M", &["active", "inactive"]).or("active").hidden(),
-    acted("Port SnapshotName Tags TransitEncryptionEnabled", "C"),
+    acted(&["Port", "SnapshotName", "Tags", "TransitEncryptionEnabled"], "C"),
     list("SecurityGroupIds", "CM", "SecurityGroupId").recorded(),
-    refused("SnapshotArns", "C", "name a snapshot of this region in SnapshotName"),
+    refused(&["SnapshotArns"], "C", "name a snapshot of this region in SnapshotName"),
     number("SnapshotRetentionLimit", "CM", 0, 35).or("0").hidden(),
 ];
 
 #[rustfmt::skip]
 const GROUPS: &[Row] = &[
-    acted("ApplyImmediately", "IH"),
+    acted(&["ApplyImmediately"], "IH"),
     flag("AtRestEncryptionEnabled", "C"),
-    acted("AuthToken AutomaticFailoverEnabled ClusterMode Durability MultiAZEnabled TransitEncryptionEnabled TransitEncryptionMode", "CM"),
-    acted("AuthTokenUpdateStrategy PrimaryClusterId RemoveUserGroups UserGroupIdsToAdd UserGroupIdsToRemove", "M"),
-    recorded("DataTieringEnabled", "C"),
-    refused("GlobalReplicationGroupId", "C", "global datastores are not offered, so leave it out"),
+    acted(&[
+        "AuthToken", "AutomaticFailoverEnabled", "ClusterMode", "Durability", "MultiAZEnabled", "TransitEncryptionEnabled",
+        "TransitEncryptionMode",
+    ], "CM"),
+    acted(&["AuthTokenUpdateStrategy", "PrimaryClusterId", "RemoveUserGroups", "UserGroupIdsToAdd", "UserGroupIdsToRemove"], "M"),
+    recorded(&["DataTieringEnabled"], "C"),
+    refused(&["GlobalReplicationGroupId"], "C", "global datastores are not offered, so leave it out"),
     text("KmsKeyId", "C"),
-    acted("NewReplicaCount ReplicaConfiguration ReplicasToRemove", "I"),
-    acted("NodeGroupConfiguration NumCacheClusters NumNodeGroups PreferredCacheClusterAZs ReplicasPerNodeGroup UserGroupIds", "C"),
-    acted("NodeGroupCount NodeGroupsToRemove NodeGroupsToRetain ReshardingConfiguration", "H"),
-    acted("NodeGroupId", "F"),
+    acted(&["NewReplicaCount", "ReplicaConfiguration", "ReplicasToRemove"], "I"),
+    acted(&[
+        "NodeGroupConfiguration", "NumCacheClusters", "NumNodeGroups", "PreferredCacheClusterAZs", "ReplicasPerNodeGroup",
+        "UserGroupIds",
+    ], "C"),
+    acted(&["NodeGroupCount", "NodeGroupsToRemove", "NodeGroupsToRetain", "ReshardingConfiguration"], "H"),
+    acted(&["NodeGroupId"], "F"),
     // AWS documents it as not used.
-    moot("NodeGroupId", "M"),
-    refused("PrimaryClusterId", "C", "take a snapshot of that cluster and name it in SnapshotName"),
+    moot(&["NodeGroupId"], "M"),
+    refused(&["PrimaryClusterId"], "C", "take a snapshot of that cluster and name it in SnapshotName"),
     text("ReplicationGroupDescription", "CM").shown_as("Description"),
-    acted("ReplicationGroupId", "*"),
-    refused("RetainPrimaryCluster", "D", "take a snapshot with FinalSnapshotIdentifier instead"),
-    acted("ServerlessCacheSnapshotName", "C"),
+    acted(&["ReplicationGroupId"], "*"),
+    refused(&["RetainPrimaryCluster"], "D", "take a snapshot with FinalSnapshotIdentifier instead"),
+    acted(&["ServerlessCacheSnapshotName"], "C"),
     text("SnapshottingClusterId", "M").hidden(),
 ];
 
 #[rustfmt::skip]
 const CLUSTERS: &[Row] = &[
-    acted("AuthToken NumCacheNodes PreferredAvailabilityZone PreferredAvailabilityZones ReplicationGroupId", "C"),
-    refused("AuthToken AuthTokenUpdateStrategy", "M", "only a replication group has a token, so create one from a snapshot"),
+    acted(&["AuthToken", "NumCacheNodes", "PreferredAvailabilityZone", "PreferredAvailabilityZones", "ReplicationGroupId"], "C"),
+    refused(&["AuthToken", "AuthTokenUpdateStrategy"], "M", "only a replication group has a token, so create one from a snapshot"),
     words("AZMode", "CM", &["single-az", "cross-az"]).or("cross-az").recorded().hidden(),
-    acted("CacheClusterId", "*"),
-    acted("CacheNodeIdsToReboot", "B"),
-    acted("CacheNodeIdsToRemove NewAvailabilityZones NumCacheNodes", "M"),
-    refused("OutpostMode PreferredOutpostArn PreferredOutpostArns", "C", "Outposts are not offered, so leave it out"),
+    acted(&["CacheClusterId"], "*"),
+    acted(&["CacheNodeIdsToReboot"], "B"),
+    acted(&["CacheNodeIdsToRemove", "NewAvailabilityZones", "NumCacheNodes"], "M"),
+    refused(&["OutpostMode", "PreferredOutpostArn", "PreferredOutpostArns"], "C", "Outposts are not offered, so leave it out"),
     any("ScaleConfig", "M"),
-    acted("ShowCacheClustersNotInReplicationGroups ShowCacheNodeInfo", "L"),
+    acted(&["ShowCacheClustersNotInReplicationGroups", "ShowCacheNodeInfo"], "L"),
 ];
 
 /// The tables of all resources.
@@ -95,19 +101,21 @@ pub static TABLES: [Table; 9] = [
         ('C', "CreateCacheCluster"), ('M', "ModifyCacheCluster"), ('D', "DeleteCacheCluster"), ('L', "DescribeCacheClusters"), ('B', "RebootCacheCluster"),
     ], &[CLUSTERS, CACHES]),
     Table::new("snapshots of caches", &[('C', "CreateSnapshot"), ('L', "DescribeSnapshots"), ('Y', "CopySnapshot"), ('D', "DeleteSnapshot")], &[&[
-        acted("SnapshotName", "CLD"), acted("CacheClusterId ReplicationGroupId", "CL"), acted("Tags", "CY"),
-        acted("SourceSnapshotName TargetSnapshotName", "Y"), acted("ShowNodeGroupConfig SnapshotSource", "L"), acted(PAGE, "L"),
+        acted(&["SnapshotName"], "CLD"), acted(&["CacheClusterId", "ReplicationGroupId"], "CL"), acted(&["Tags"], "CY"),
+        acted(&["SourceSnapshotName", "TargetSnapshotName"], "Y"), acted(&["ShowNodeGroupConfig", "SnapshotSource"], "L"), acted(PAGE, "L"),
         text("KmsKeyId", "CY"),
-        refused("TargetBucket", "Y", "snapshots are in the region's archive, so leave it out"),
+        refused(&["TargetBucket"], "Y", "snapshots are in the region's archive, so leave it out"),
     ]]),
     Table::new("serverless caches", &[
         ('C', "CreateServerlessCache"), ('M', "ModifyServerlessCache"), ('D', "DeleteServerlessCache"), ('L', "DescribeServerlessCaches"),
     ], &[&[
-        acted("ServerlessCacheName", "*"), acted("MaxResults NextToken", "L"), acted("FinalSnapshotName", "D"), acted("RemoveUserGroup", "M"),
-        acted("CacheUsageLimits DailySnapshotTime Description Engine MajorEngineVersion UserGroupId", "CM"),
-        acted("SnapshotArnsToRestore Tags", "C"),
+        acted(&["ServerlessCacheName"], "*"), acted(&["MaxResults", "NextToken"], "L"), acted(&["FinalSnapshotName"], "D"), acted(&[
+            "RemoveUserGroup",
+        ], "M"),
+        acted(&["CacheUsageLimits", "DailySnapshotTime", "Description", "Engine", "MajorEngineVersion", "UserGroupId"], "CM"),
+        acted(&["SnapshotArnsToRestore", "Tags"], "C"),
         only("ConnectionType", "C", &["vpc"], "the gateway's address decides who reaches an endpoint").shown(),
-        refused("Integrations", "C", "integrations are not offered, so leave it out"),
+        refused(&["Integrations"], "C", "integrations are not offered, so leave it out"),
         text("KmsKeyId", "C"),
         only("NetworkType", "C", &["ipv4"], "endpoints have IPv4 addresses").shown(),
         list("SecurityGroupIds", "CM", "SecurityGroupId").recorded(),
@@ -118,38 +126,44 @@ pub static TABLES: [Table; 9] = [
         ('C', "CreateServerlessCacheSnapshot"), ('L', "DescribeServerlessCacheSnapshots"), ('Y', "CopyServerlessCacheSnapshot"),
         ('X', "ExportServerlessCacheSnapshot"), ('D', "DeleteServerlessCacheSnapshot"),
     ], &[&[
-        acted("ServerlessCacheSnapshotName", "CLXD"), acted("ServerlessCacheName", "CL"), acted("Tags", "CY"), acted("S3BucketName", "X"),
-        acted("SourceServerlessCacheSnapshotName TargetServerlessCacheSnapshotName", "Y"), acted("MaxResults NextToken SnapshotType", "L"),
+        acted(&["ServerlessCacheSnapshotName"], "CLXD"), acted(&["ServerlessCacheName"], "CL"), acted(&["Tags"], "CY"), acted(&[
+            "S3BucketName",
+        ], "X"),
+        acted(&["SourceServerlessCacheSnapshotName", "TargetServerlessCacheSnapshotName"], "Y"), acted(&[
+            "MaxResults", "NextToken", "SnapshotType",
+        ], "L"),
         text("KmsKeyId", "CY"),
     ]]),
     Table::new("cache parameter groups", &[
         ('C', "CreateCacheParameterGroup"), ('L', "DescribeCacheParameterGroups"), ('P', "DescribeCacheParameters"), ('M', "ModifyCacheParameterGroup"),
         ('R', "ResetCacheParameterGroup"), ('D', "DeleteCacheParameterGroup"), ('E', "DescribeEngineDefaultParameters"),
     ], &[&[
-        acted("CacheParameterGroupName", "CLPMRD"), acted("CacheParameterGroupFamily", "CE"), acted("Description Tags", "C"),
-        acted("ParameterNameValues", "MR"), acted("ResetAllParameters", "R"), acted("Source", "P"), acted(PAGE, "LPE"),
+        acted(&["CacheParameterGroupName"], "CLPMRD"), acted(&["CacheParameterGroupFamily"], "CE"), acted(&["Description", "Tags"], "C"),
+        acted(&["ParameterNameValues"], "MR"), acted(&["ResetAllParameters"], "R"), acted(&["Source"], "P"), acted(PAGE, "LPE"),
     ]]),
     Table::new("cache subnet groups", &[
         ('C', "CreateCacheSubnetGroup"), ('L', "DescribeCacheSubnetGroups"), ('M', "ModifyCacheSubnetGroup"), ('D', "DeleteCacheSubnetGroup"),
     ], &[&[
-        acted("CacheSubnetGroupName", "*"), acted("CacheSubnetGroupDescription", "CM"), acted("Tags", "C"), acted(PAGE, "L"),
-        recorded("SubnetIds", "CM"),
+        acted(&["CacheSubnetGroupName"], "*"), acted(&["CacheSubnetGroupDescription"], "CM"), acted(&["Tags"], "C"), acted(PAGE, "L"),
+        recorded(&["SubnetIds"], "CM"),
     ]]),
     Table::new("users and user groups", &[
         ('C', "CreateUser"), ('L', "DescribeUsers"), ('M', "ModifyUser"), ('D', "DeleteUser"),
         ('c', "CreateUserGroup"), ('l', "DescribeUserGroups"), ('m', "ModifyUserGroup"), ('d', "DeleteUserGroup"),
     ], &[&[
-        acted("UserId", "CLMD"), acted("UserGroupId", "clmd"), acted("Engine", "CLMcm"), acted("Tags", "Cc"), acted(PAGE, "Ll"),
-        acted("AccessString AuthenticationMode NoPasswordRequired Passwords", "CM"), acted("UserName", "C"), acted("AppendAccessString", "M"),
-        acted("Filters", "L"), acted("UserIds", "c"), acted("UserIdsToAdd UserIdsToRemove", "m"),
+        acted(&["UserId"], "CLMD"), acted(&["UserGroupId"], "clmd"), acted(&["Engine"], "CLMcm"), acted(&["Tags"], "Cc"), acted(PAGE, "Ll"),
+        acted(&["AccessString", "AuthenticationMode", "NoPasswordRequired", "Passwords"], "CM"), acted(&["UserName"], "C"), acted(&[
+            "AppendAccessString",
+        ], "M"),
+        acted(&["Filters"], "L"), acted(&["UserIds"], "c"), acted(&["UserIdsToAdd", "UserIdsToRemove"], "m"),
     ]]),
     Table::new("tags, events and the offer", &[
         ('T', "AddTagsToResource"), ('U', "RemoveTagsFromResource"), ('t', "ListTagsForResource"), ('E', "DescribeEvents"),
         ('V', "DescribeCacheEngineVersions"), ('N', "ListAllowedNodeTypeModifications"),
     ], &[&[
-        acted("ResourceName", "TUt"), acted("Tags", "T"), acted("TagKeys", "U"), acted(PAGE, "EV"),
-        acted("Duration EndTime SourceIdentifier SourceType StartTime", "E"),
-        acted("CacheParameterGroupFamily DefaultOnly Engine EngineVersion", "V"), acted("CacheClusterId ReplicationGroupId", "N"),
+        acted(&["ResourceName"], "TUt"), acted(&["Tags"], "T"), acted(&["TagKeys"], "U"), acted(PAGE, "EV"),
+        acted(&["Duration", "EndTime", "SourceIdentifier", "SourceType", "StartTime"], "E"),
+        acted(&["CacheParameterGroupFamily", "DefaultOnly", "Engine", "EngineVersion"], "V"), acted(&["CacheClusterId", "ReplicationGroupId"], "N"),
     ]]),
 ];
 

@@ -39,18 +39,18 @@ pub async fn run_snapshot_upkeep(replica: Arc<Replica>, archive: Option<Archive>
         archive,
         failures: BTreeMap::new(),
     };
-    let mut bell = maintenance
+    let mut wakeup = maintenance
         .replica
         .catalog()
         .view()
         .watch(&[key_of::<Snapshot>(""), key_of::<Cache>("")]);
     loop {
-        bell.mark_unchanged();
+        wakeup.mark_unchanged();
         if let Err(e) = maintenance.poll().await {
             tracing::debug!(error = %e, "the maintenance of snapshots failed");
         }
         tokio::select! {
-            _ = bell.changed(), if maintenance.failures.is_empty() => {}
+            _ = wakeup.changed(), if maintenance.failures.is_empty() => {}
             () = tokio::time::sleep(POLL_EVERY) => {}
         }
     }

@@ -16,8 +16,11 @@ use crate::key::KmsKey;
 
 const GRANTS_MAX: usize = 50;
 const GRANT_BYTES_MAX: usize = 4_096;
-const OPERATIONS: &str = "Decrypt Encrypt GenerateDataKey GenerateDataKeyWithoutPlaintext ReEncryptFrom ReEncryptTo CreateGrant \
-    RetireGrant DescribeKey GenerateDataKeyPair GenerateDataKeyPairWithoutPlaintext";
+#[rustfmt::skip]
+const OPERATIONS: &[&str] = &[
+    "Decrypt", "Encrypt", "GenerateDataKey", "GenerateDataKeyWithoutPlaintext", "ReEncryptFrom", "ReEncryptTo", "CreateGrant",
+    "RetireGrant", "DescribeKey", "GenerateDataKeyPair", "GenerateDataKeyPairWithoutPlaintext",
+];
 
 impl Request<'_> {
     /// By their kinds. Terraform sends the kind that is not meant as an empty map.
@@ -44,9 +47,9 @@ impl Request<'_> {
             constraint,
             created_at: UnixMillis::now(),
         };
-        let is_known = |asked: &String| OPERATIONS.split(' ').any(|known| known == asked);
+        let is_known = |name: &String| OPERATIONS.contains(&name.as_str());
         let why = if grant.operations.is_empty() || !grant.operations.iter().all(is_known) {
-            format!("Operations must be some of: {OPERATIONS}.")
+            format!("Operations must be some of: {}.", OPERATIONS.join(" "))
         } else if json!(grant).to_string().len() > GRANT_BYTES_MAX {
             format!("A grant has at most {GRANT_BYTES_MAX} bytes.")
         } else if grant

@@ -24,9 +24,9 @@ const DESCRIPTION_CHARS_MAX: usize = 240;
 
 /// Answers inquiries about this host's engines, for ever.
 pub(super) async fn answer_inquiries(host: &AgentHost) {
-    let mut bell = host.catalog.view().watch(&[key_of::<EngineInquiry>("")]);
+    let mut wakeup = host.catalog.view().watch(&[key_of::<EngineInquiry>("")]);
     loop {
-        bell.mark_unchanged();
+        wakeup.mark_unchanged();
         match answer_one(host).await {
             Ok(()) => {}
             // Another node has taken it.
@@ -35,7 +35,7 @@ pub(super) async fn answer_inquiries(host: &AgentHost) {
                 tracing::warn!(%error, "an inquiry about an engine's parameters was not answered")
             }
         }
-        if let Ok(Err(_)) = tokio::time::timeout(RETRY, bell.changed()).await {
+        if let Ok(Err(_)) = tokio::time::timeout(RETRY, wakeup.changed()).await {
             return std::future::pending().await;
         }
     }

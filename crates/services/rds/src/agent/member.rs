@@ -58,7 +58,7 @@ pub(crate) struct Engine {
     pub(crate) slot_retention: SlotRetention,
     /// Whether it may only run while the node holds its lease.
     fenced: watch::Sender<bool>,
-    keeper: AbortHandle,
+    forwarder: AbortHandle,
 }
 
 impl Engine {
@@ -80,7 +80,7 @@ impl Engine {
             server.clone(),
             receiver,
         );
-        let keeper = host.lease_threads.spawn(forwarding);
+        let forwarder = host.lease_threads.spawn(forwarding);
         Engine {
             server,
             leads,
@@ -96,7 +96,7 @@ impl Engine {
             slot_recorder: SlotRecorder::default(),
             slot_retention: SlotRetention::default(),
             fenced: sender,
-            keeper: keeper.abort_handle(),
+            forwarder: forwarder.abort_handle(),
         }
     }
 
@@ -109,7 +109,7 @@ impl Engine {
 
 impl Drop for Engine {
     fn drop(&mut self) {
-        self.keeper.abort();
+        self.forwarder.abort();
     }
 }
 

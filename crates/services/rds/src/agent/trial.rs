@@ -29,9 +29,9 @@ const NAMED_MAX: usize = 5;
 
 /// Makes the trial restores that the catalog asks of this node, one at a time, for ever.
 pub(super) async fn run_trials(host: &Arc<AgentHost>) {
-    let mut bell = host.catalog.view().watch(&[key_of::<InstanceBackup>("")]);
+    let mut wakeup = host.catalog.view().watch(&[key_of::<InstanceBackup>("")]);
     loop {
-        bell.mark_unchanged();
+        wakeup.mark_unchanged();
         let backups = host
             .catalog
             .view()
@@ -69,7 +69,7 @@ pub(super) async fn run_trials(host: &Arc<AgentHost>) {
             continue;
         }
         tokio::select! {
-            _ = bell.changed() => {}
+            _ = wakeup.changed() => {}
             () = tokio::time::sleep(POLL_EVERY) => {}
         }
     }

@@ -45,10 +45,10 @@ impl Upgrading {
     #[must_use]
     pub fn begin(tool: Arc<dyn UpgradeTool>, place: MemberPaths, done: Arc<Notify>) -> Upgrading {
         let its_tool = tool.clone();
-        let bell = done.clone();
+        let wakeup = done.clone();
         let task = tokio::spawn(async move {
             let checked = its_tool.check().await;
-            bell.notify_one();
+            wakeup.notify_one();
             checked
         });
         Upgrading {

@@ -13,7 +13,7 @@ use crate::api::filter::Filters;
 use crate::api::instance::Fleet;
 use crate::api::instance::fleet::id_of;
 use crate::api::snapshot::source_fields;
-use crate::api::{Context, RdsError, Reply, Result, moment, option_group, refused};
+use crate::api::{Context, RdsError, Reply, Result, option_group, refused, restore_time};
 use crate::decide::backup::{automated_of, choose_restore, restorable_to};
 use crate::model::{Contact, InstanceBackup, Restore, Retained, Settings, Snapshot, cluster_named};
 use crate::offerings::major_of;
@@ -103,7 +103,7 @@ impl Backups {
         let now = UnixMillis::now();
         let log = self.log(id).ok_or(Unrestorable::Nothing);
         let chosen = log.and_then(|log| choose_restore(id, &log.record, &automated, days, to, now));
-        chosen.map_err(|why| moment::refused(&format!("DB instance {}", source.id), why))
+        chosen.map_err(|why| restore_time::refused(&format!("DB instance {}", source.id), why))
     }
 }
 

@@ -39,18 +39,18 @@ pub async fn run_snapshot_upkeep(
     archive: Option<Archive>,
     owner: ResourceOwner,
 ) {
-    let mut bell = replica
+    let mut wakeup = replica
         .catalog()
         .view()
         .watch(&[key_of::<Snapshot>(""), key_of::<InstanceBackup>("")]);
     loop {
-        bell.mark_unchanged();
+        wakeup.mark_unchanged();
         let polled = poll(&replica, archive.as_ref(), &owner).await;
         if let Err(error) = &polled {
             tracing::warn!(%error, "snapshots of instances could not be removed");
         }
         tokio::select! {
-            _ = bell.changed(), if polled.is_ok() => {}
+            _ = wakeup.changed(), if polled.is_ok() => {}
             () = tokio::time::sleep(POLL_EVERY) => {}
         }
     }

@@ -78,8 +78,8 @@ pub fn choose_restore(
     let latest = restorable_to(log, automated, days, now)
         .last()
         .map(|s| s.latest);
-    let moment = to.or(latest).ok_or(Unrestorable::Nothing)?;
-    let plan = decide_restore(&log.chains, &bases_of(automated), days, moment, now)?;
+    let restore_time = to.or(latest).ok_or(Unrestorable::Nothing)?;
+    let plan = decide_restore(&log.chains, &bases_of(automated), days, restore_time, now)?;
     let base = automated.iter().find(|(id, _)| *id == plan.base);
     let object = base.and_then(|(_, snapshot)| snapshot.object.clone());
     Ok(Restore {

@@ -22,8 +22,11 @@ pub const PRELOAD_LIBRARIES: [PreloadLibrary; 8] = [
 ];
 
 /// The other libraries that AWS lets a group name. They are never loaded.
-pub const LIBRARIES_NOT_OFFERED: &str = "apg_plan_mgmt babelfishpg_tds orafce pg_ad_mapping pg_bigm pg_similarity pg_tle pg_transport \
-    pgactive pglogical plrust rdsutils writeforward";
+#[rustfmt::skip]
+pub const LIBRARIES_NOT_OFFERED: &[&str] = &[
+    "apg_plan_mgmt", "babelfishpg_tds", "orafce", "pg_ad_mapping", "pg_bigm", "pg_similarity", "pg_tle", "pg_transport",
+    "pgactive", "pglogical", "plrust", "rdsutils", "writeforward",
+];
 
 const fn library(name: &'static str, package: Option<&'static str>) -> PreloadLibrary {
     PreloadLibrary { name, package }

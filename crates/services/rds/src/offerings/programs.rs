@@ -23,7 +23,7 @@ pub struct Traits {
     pub cache_size_max: Option<&'static str>,
     verifier: fn(&str) -> PasswordVerifier,
     /// Names that no user and no database may have. A name may end in `*`.
-    reserved: &'static str,
+    reserved: &'static [&'static str],
     /// The length of the longest user name.
     pub user_chars_max: usize,
     /// Whether Debian has a package for each series, so that several can be installed side by side.
@@ -49,7 +49,7 @@ pub struct Traits {
     pub(super) module_majors: Option<RangeInclusive<u32>>,
     pub(super) audit_settings: &'static [AuditSetting],
     pub(super) parameter_rules: &'static LazyLock<Rules>,
-    pub(super) parameters_of_aws: &'static str,
+    pub(super) parameters_of_aws: &'static [&'static str],
     pub(super) added_parameters: &'static [Added],
     pub(super) parameter_defaults: fn(&str) -> Vec<ParameterDefault>,
     /// Defaults of RDS that only instances with `has_later_defaults` get, because they change what statements do.
@@ -73,12 +73,7 @@ const POSTGRES: Traits = Traits {
     cache_size_max: None,
     verifier: PasswordVerifier::scram,
     // Roles and databases that RDS makes itself, and the words of appendix C of PostgreSQL's manual.
-    reserved: "admin all analyse analyze and any array as asc asymmetric both case cast check collate column constraint create \
-        current_catalog current_date current_role current_time current_user default deferrable desc distinct do else end \
-        except false fetch for foreign from grant group having in initially intersect into lateral leading limit none \
-        not null offset on only or order placing primary public rdsadmin rdsrepladmin references returning select \
-        session_user some symmetric table template0 template1 then to true union unique user using where pg_* rds_* \
-        quorate*",
+    reserved: rules::postgres::RESERVED_NAMES,
     user_chars_max: 63,
     has_package_per_series: true,
     replicates_pages: true,
@@ -120,7 +115,15 @@ const MARIADB: Traits = Traits {
     cache_size: ("innodb_buffer_pool_size", 1),
     cache_size_max: Some("innodb_buffer_pool_size_max"),
     verifier: PasswordVerifier::native,
-    reserved: "information_schema mysql performance_schema public rdsadmin rdsrepladmin sys",
+    reserved: &[
+        "information_schema",
+        "mysql",
+        "performance_schema",
+        "public",
+        "rdsadmin",
+        "rdsrepladmin",
+        "sys",
+    ],
     user_chars_max: 32,
     has_package_per_series: false,
     replicates_pages: false,

@@ -100,10 +100,10 @@ fn goes_on_where_it_was_cut(fixture: &Fixture, torn: &[u8], wanted: [u64; 2]) {
 }
 
 /// A segment's LSNs, state and damage.
-type Told = (Vec<u64>, Option<Bytes>, Option<Damage>);
+type Findings = (Vec<u64>, Option<Bytes>, Option<Damage>);
 
 /// Flips a bit, opens three times, and returns what was reported each time.
-fn after_a_flip(fixture: &Fixture, at: usize) -> Vec<Vec<Told>> {
+fn after_a_flip(fixture: &Fixture, at: usize) -> Vec<Vec<Findings>> {
     let after = tempfile::tempdir().unwrap();
     copy_folder(fixture.folder.path(), after.path());
     let file = log_files(after.path()).pop().unwrap();

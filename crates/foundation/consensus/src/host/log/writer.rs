@@ -46,7 +46,7 @@ pub(crate) struct SharedLog {
     pub(super) faults: Arc<Faults>,
     queue: Sender<Message>,
     /// Wakes the writer of a simulated disk, which is a task.
-    bell: Option<Arc<Notify>>,
+    wakeup: Option<Arc<Notify>>,
     /// The number of the last append that is durable; appends are numbered in the order of the queue.
     durable: watch::Sender<u64>,
     numbers: Mutex<u64>,
@@ -78,11 +78,11 @@ impl SharedLog {
         poison: Arc<Poison>,
         faults: Arc<Faults>,
     ) -> SharedLog {
-        let bell = Arc::new(Notify::new());
+        let wakeup = Arc::new(Notify::new());
         let (mut log, writer, waiting) =
             SharedLog::with(Disk::Simulated(disk.clone()), poison, faults);
-        log.bell = Some(bell.clone());
-        tokio::spawn(writer.run_simulated(disk, waiting, bell));
+        log.wakeup = Some(wakeup.clone());
+        tokio::spawn(writer.run_simulated(disk, waiting, wakeup));
         log
     }
 
@@ -103,7 +103,7 @@ impl SharedLog {
             disk,
             faults,
             queue,
-            bell: None,
+            wakeup: None,
             durable,
             numbers: Mutex::new(0),
             poison,
@@ -118,8 +118,8 @@ impl SharedLog {
         self.queue
             .send(Message::Write(group, write))
             .map_err(|_| io::Error::other("the log's writer ended"))?;
-        if let Some(bell) = &self.bell {
-            bell.notify_one();
+        if let Some(wakeup) = &self.wakeup {
+            wakeup.notify_one();
         }
         Ok(())
     }
@@ -216,10 +216,10 @@ impl Writer {
         self,
         disk: Arc<dyn LogDisk>,
         waiting: Receiver<Message>,
-        bell: Arc<Notify>,
+        wakeup: Arc<Notify>,
     ) {
         loop {
-            bell.notified().await;
+            wakeup.notified().await;
             while let Ok(first) = waiting.try_recv() {
                 let (batch, answers, stop) = self.gather(first, &waiting);
                 if self.poison.check().is_ok() {

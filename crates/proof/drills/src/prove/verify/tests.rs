@@ -22,7 +22,7 @@ fn calm(promise: Promise) -> Observed {
     Observed {
         name: String::from("it"),
         promise,
-        moments: Moments {
+        fault_times: ProbeTimes {
             strike_us: 10 * SECOND - 1,
             down_us: 10 * SECOND,
             mend_us: 20 * SECOND,

@@ -299,7 +299,7 @@ impl<'a> Archiver<'a> {
     /// Waits while the cluster is paused.
     async fn rest_while_asleep(&mut self) -> Result<(), TransferError> {
         let view = self.host.base.catalog.view();
-        let mut bell = view.subscribe();
+        let mut wakeup = view.subscribe();
         let mut holds = tokio::time::interval(ASLEEP_HOLD_EVERY);
         while let Some(cluster) =
             view.find(|cluster: &Cluster| cluster.resource_id == self.resource_id)?
@@ -310,7 +310,7 @@ impl<'a> Archiver<'a> {
                 && view.revision_of::<ClusterBackup>(&log.id) == Some(log.revision)
             {
                 tokio::select! {
-                    _ = bell.changed() => {}
+                    _ = wakeup.changed() => {}
                     _ = holds.tick() => self.hold().await,
                 }
             }

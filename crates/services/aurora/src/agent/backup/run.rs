@@ -21,14 +21,14 @@ const ENDED: &str = "the archiver ended";
 
 /// Runs this node's archiving attempts forever, and cancels superseded ones.
 pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
-    let mut bell = host
+    let mut wakeup = host
         .base
         .catalog
         .view()
         .watch(&[key_of::<ClusterBackup>("")]);
     let mut running: BTreeMap<(String, u32), JoinSet<()>> = BTreeMap::new();
     loop {
-        bell.mark_unchanged();
+        wakeup.mark_unchanged();
         let mut wanted = BTreeSet::new();
         match host
             .base
@@ -59,7 +59,7 @@ pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
             Err(e) => tracing::warn!(error = %e, "the logs to archive cannot be listed"),
         }
         tokio::select! {
-            _ = bell.changed() => {}
+            _ = wakeup.changed() => {}
             () = next_tick(POLL_EVERY) => {}
         }
     }

@@ -88,9 +88,9 @@ impl Spool {
                     })
                 }
             };
-            if let RedoEntry::TimeMark(moment) = &mut entry {
-                self.last = self.last.max(moment.at);
-                moment.at = self.last;
+            if let RedoEntry::TimeMark(time_mark) = &mut entry {
+                self.last = self.last.max(time_mark.at);
+                time_mark.at = self.last;
             }
             open.writer.put(&entry)?;
             if open.writer.bytes() >= FILE_BYTES {
@@ -164,7 +164,7 @@ mod tests {
         Spool::new(place, header)
     }
 
-    fn moment(at: u64) -> RedoEntry {
+    fn time_mark(at: u64) -> RedoEntry {
         RedoEntry::TimeMark(TimeMark {
             lsn: Lsn(10),
             at: UnixMillis(at),
@@ -175,12 +175,12 @@ mod tests {
     fn files_end_at_moments_are_numbered_and_clocks_do_not_go_back() {
         let place = tempfile::tempdir().unwrap();
         let mut spool = spool(place.path());
-        spool.put(vec![moment(5)]).unwrap();
+        spool.put(vec![time_mark(5)]).unwrap();
         assert!(!spool.is_empty() && spool.waiting.is_empty());
         spool.end_when_older(Duration::from_secs(3_600)).unwrap();
         assert!(spool.waiting.is_empty(), "it is not old");
         spool.end_when_older(Duration::ZERO).unwrap();
-        spool.put(vec![moment(4)]).unwrap();
+        spool.put(vec![time_mark(4)]).unwrap();
         spool.end_when_older(Duration::ZERO).unwrap();
         let files = spool
             .waiting
@@ -196,7 +196,7 @@ mod tests {
         let mut spool = spool(place.path());
         spool.header.number = FOLDER_FILES_MAX - 1;
         for _ in 0..2 {
-            spool.put(vec![moment(5)]).unwrap();
+            spool.put(vec![time_mark(5)]).unwrap();
             spool.end_when_older(Duration::ZERO).unwrap();
         }
         let files = spool.waiting.iter().map(|file| (file.folder, file.number));
@@ -208,7 +208,7 @@ mod tests {
     fn more_than_the_bound_is_refused() {
         let place = tempfile::tempdir().unwrap();
         let mut spool = spool(place.path());
-        spool.put(vec![moment(5)]).unwrap();
+        spool.put(vec![time_mark(5)]).unwrap();
         spool.end_when_older(Duration::ZERO).unwrap();
         spool.waiting[0].bytes = WAITING_BYTES_MAX + 1;
         let refused = spool.check_bound().unwrap_err();

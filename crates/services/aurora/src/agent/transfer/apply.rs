@@ -145,14 +145,14 @@ impl Applying {
         }
         let mut wanted = None;
         while let Some(entry) = log.next_entry()? {
-            let RedoEntry::TimeMark(moment) = entry else {
+            let RedoEntry::TimeMark(time_mark) = entry else {
                 continue;
             };
-            self.read = Some(moment.lsn);
+            self.read = Some(time_mark.lsn);
             match self.to {
-                Until::Time(to) if moment.at > to => self.is_over = true,
-                Until::Lsn(to) if moment.lsn >= to => (wanted, self.is_over) = (Some(to), true),
-                _ if !self.is_over => wanted = Some(moment.lsn),
+                Until::Time(to) if time_mark.at > to => self.is_over = true,
+                Until::Lsn(to) if time_mark.lsn >= to => (wanted, self.is_over) = (Some(to), true),
+                _ if !self.is_over => wanted = Some(time_mark.lsn),
                 _ => {}
             }
         }
@@ -232,11 +232,11 @@ mod tests {
                 change: Change::Mark,
             };
             writer.put(&RedoEntry::Record(record)).unwrap();
-            let moment = TimeMark {
+            let time_mark = TimeMark {
                 lsn: Lsn(lsn),
                 at: UnixMillis(lsn * 10),
             };
-            writer.put(&RedoEntry::TimeMark(moment)).unwrap();
+            writer.put(&RedoEntry::TimeMark(time_mark)).unwrap();
         }
         writer.finish().unwrap()
     }

@@ -28,10 +28,10 @@ enum Work {
 /// Runs this node's transfer attempts forever, and cancels superseded ones.
 pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
     clear(&host);
-    let mut bell = host.base.catalog.view().watch(&[String::from("rds/")]);
+    let mut wakeup = host.base.catalog.view().watch(&[String::from("rds/")]);
     let mut running: BTreeMap<(Subject, u32), JoinSet<()>> = BTreeMap::new();
     loop {
-        bell.mark_unchanged();
+        wakeup.mark_unchanged();
         match wanted(&host) {
             Ok(wanted) => {
                 running.retain(|key, _| wanted.contains_key(key));
@@ -48,7 +48,7 @@ pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
             Err(e) => tracing::warn!(error = %e, "the volumes to copy cannot be listed"),
         }
         tokio::select! {
-            _ = bell.changed() => {}
+            _ = wakeup.changed() => {}
             () = next_tick(POLL_EVERY) => {}
         }
     }

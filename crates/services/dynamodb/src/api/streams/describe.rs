@@ -9,7 +9,7 @@ use quorate_dynamo_store::{Extent, Shard};
 use crate::api::constraints::{Fields, below_table, required};
 use crate::api::context::Context;
 use crate::api::error::ApiError;
-use crate::api::shown::{page, present, seconds};
+use crate::api::response::{page, present, seconds};
 use crate::api::streams::names::{label, sequence_name, shard_name, stream_arn, view_name};
 use crate::api::tables::key_schema;
 use crate::model::{Stream, TableRecord, TableStatus, name_of};

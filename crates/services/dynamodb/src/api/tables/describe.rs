@@ -5,7 +5,7 @@ use quorate_dynamo_lang::ScalarType;
 use serde_json::{Map, Value, json};
 
 use crate::api::context::Context;
-use crate::api::shown::{present, seconds};
+use crate::api::response::{present, seconds};
 use crate::api::streams::{label, stream_arn, view_name};
 use crate::api::tables::replicas;
 use crate::api::tables::rules::{ON_DEMAND_WARM_READ, ON_DEMAND_WARM_WRITE};
@@ -64,7 +64,7 @@ pub(super) fn table_description(context: &Context<'_>, name: &str, table: &Table
         let summary = json!({
             "SourceBackupArn": (!to_point_in_time).then(|| format!("{source}/backup/{}", from.backup)),
             "SourceTableArn": source,
-            "RestoreDateTime": seconds(from.moment),
+            "RestoreDateTime": seconds(from.point_in_time),
             "RestoreInProgress": true,
         });
         put("RestoreSummary", present(summary));

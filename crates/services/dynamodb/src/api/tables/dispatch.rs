@@ -7,7 +7,7 @@ use crate::api::constraints::Body;
 use crate::api::context::Context;
 use crate::api::error::ApiError;
 use crate::api::tables::backups::transfer::{EXPORTS, IMPORTS};
-use crate::api::tables::backups::{asked, continuous, export, import, restore};
+use crate::api::tables::backups::{continuous, export, import, on_demand, restore};
 use crate::api::tables::{
     contributors, create, delete, information, kinesis, policy, read, replicas, tags, ttl, update,
 };
@@ -97,10 +97,10 @@ async fn run(operation: &str, context: &Context<'_>, bytes: &Bytes) -> Result<Ve
         "DescribeEndpoints" => Ok(information::endpoints(context)),
         "DescribeContinuousBackups" => continuous::describe(context, &body).await,
         "UpdateContinuousBackups" => continuous::update(context, &body).await,
-        "CreateBackup" => asked::create(context, &fields).await,
-        "DescribeBackup" => asked::describe(context, &fields).await,
-        "ListBackups" => asked::list(context, &fields).await,
-        "DeleteBackup" => asked::delete(context, &fields).await,
+        "CreateBackup" => on_demand::create(context, &fields).await,
+        "DescribeBackup" => on_demand::describe(context, &fields).await,
+        "ListBackups" => on_demand::list(context, &fields).await,
+        "DeleteBackup" => on_demand::delete(context, &fields).await,
         "RestoreTableFromBackup" => restore::from_backup(context, &fields).await,
         "RestoreTableToPointInTime" => restore::to_point_in_time(context, &fields).await,
         "ExportTableToPointInTime" => export::export(context, &fields, bytes).await,

@@ -37,7 +37,7 @@ pub(crate) async fn run_sentinels(host: Arc<AgentHost>, stop: CancellationToken)
 }
 
 async fn run_sentinel(host: Arc<AgentHost>, tls: RedisTls, stop: CancellationToken) {
-    let mut bell = host.catalog.view().watch(&[String::from("elasticache/")]);
+    let mut wakeup = host.catalog.view().watch(&[String::from("elasticache/")]);
     let polling = host.lease.polling().clone();
     let mut supervisor = SentinelSupervisor {
         news_at: Instant::now(),
@@ -49,7 +49,7 @@ async fn run_sentinel(host: Arc<AgentHost>, tls: RedisTls, stop: CancellationTok
         others: Vec::new(),
     };
     loop {
-        bell.mark_unchanged();
+        wakeup.mark_unchanged();
         let pause = match supervisor.poll_once().await {
             Ok(()) if supervisor.news_at.elapsed() > IDLE_AFTER => polling.idle_period(),
             Ok(()) => POLL_EVERY,
@@ -65,7 +65,7 @@ async fn run_sentinel(host: Arc<AgentHost>, tls: RedisTls, stop: CancellationTok
             () = next_tick(pause) => continue,
             () = polling.alerted() => {}
             () = supervisor.turned() => {}
-            _ = bell.changed() => {}
+            _ = wakeup.changed() => {}
             () = stop.cancelled() => break,
         }
         supervisor.news_at = Instant::now();

@@ -5,7 +5,7 @@ use quorate_base::UnixMillis;
 use quorate_control::Stored;
 use quorate_volume::protocol::Lsn;
 
-use crate::api::{Context, Result, moment};
+use crate::api::{Context, Result, restore_time};
 use crate::clusters::backup::{bases_of, chains_at, restorable_to};
 use crate::clusters::model::{Cluster, ClusterBackup, ClusterSnapshot, RestoreSource};
 
@@ -63,7 +63,7 @@ impl Backups {
             }
         };
         let RestorePlan { base, runs, groups } =
-            plan.map_err(|why| moment::refused(&format!("DB cluster {}", cluster.id), why))?;
+            plan.map_err(|why| restore_time::refused(&format!("DB cluster {}", cluster.id), why))?;
         let mut snapshots = self.snapshots.iter();
         let snapshot = snapshots.find(|snapshot| snapshot.id == base);
         let snapshot = snapshot.expect("bases are made of these snapshots");

@@ -194,9 +194,9 @@ impl Engines {
 
     /// The newest version that a request means, of those that suit best.
     fn preferred(&self, engine: ApiEngine, asked: Option<&str>) -> Option<&str> {
-        let means = |version: &str| asked.is_none_or(|asked| matches_version(version, asked));
+        let is_match = |version: &str| asked.is_none_or(|asked| matches_version(version, asked));
         let all = self.versions.iter();
-        let fitting = all.filter(|((of, ..), (version, _))| *of == engine && means(version));
+        let fitting = all.filter(|((of, ..), (version, _))| *of == engine && is_match(version));
         // Of equals the last one, which is the newest.
         let best = fitting.max_by_key(|((_, program, _), (version, zones))| {
             let of_cluster =

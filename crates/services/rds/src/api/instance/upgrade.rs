@@ -50,10 +50,10 @@ pub(crate) fn target(
             .flat_map(|engine| engines.versions(engine))
     };
     // Another minor version of the present series is one that a host has: what stands for it was told before.
-    let means = |version: &&str| is_major && matches_version(version, asked);
+    let is_match = |version: &&str| is_major && matches_version(version, asked);
     let found = present().find(|version| *version == asked);
     let found = found
-        .or_else(|| present().find(means))
+        .or_else(|| present().find(is_match))
         .or_else(|| engines.substitute(engine?, asked).filter(|_| is_major));
     let fits = |version: &&str| {
         if is_major {

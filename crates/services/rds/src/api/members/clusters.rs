@@ -51,70 +51,70 @@ const AURORA_STORAGE: &[&str] = &["aurora", "aurora-iopt1"];
 
 #[rustfmt::skip]
 const CLUSTERS: &[Row] = &[
-    refused("AllowEngineModeChange ScalingConfiguration", SETS, "Serverless v1 is not offered, so set ServerlessV2ScalingConfiguration"),
-    refused("AssociatedRoles", "CSP", "engines do not call other services; AddRoleToDBCluster records a role"),
-    recorded("AvailabilityZones", "CS"),
-    refused("BacktrackWindow", SETS, "use RestoreDBClusterToPointInTime"),
+    refused(&["AllowEngineModeChange", "ScalingConfiguration"], SETS, "Serverless v1 is not offered, so set ServerlessV2ScalingConfiguration"),
+    refused(&["AssociatedRoles"], "CSP", "engines do not call other services; AddRoleToDBCluster records a role"),
+    recorded(&["AvailabilityZones"], "CS"),
+    refused(&["BacktrackWindow"], SETS, "use RestoreDBClusterToPointInTime"),
     number("BackupRetentionPeriod", SETS, 1, 35).or("1").inherited().called("backup retention period"),
     only("ClusterScalabilityType", "C", &["standard"], "Limitless Database is not offered"),
     number("DBClusterGroupUpgradeWave", "M", 0, 1_000).recorded(),
-    acted("DBClusterIdentifier", "*"),
-    acted("DBClusterParameterGroupName", SETS).shown_as("DBClusterParameterGroup"),
-    acted("DBSubnetGroupName", SETS).shown_as("DBSubnetGroup"),
-    refused("DataGroupRestoreConfigurations", "SP", "a restore has all data, so leave it out"),
-    acted("DatabaseName", "C").shown(),
+    acted(&["DBClusterIdentifier"], "*"),
+    acted(&["DBClusterParameterGroupName"], SETS).shown_as("DBClusterParameterGroup"),
+    acted(&["DBSubnetGroupName"], SETS).shown_as("DBSubnetGroup"),
+    refused(&["DataGroupRestoreConfigurations"], "SP", "a restore has all data, so leave it out"),
+    acted(&["DatabaseName"], "C").shown(),
     // The databases are those of the snapshot.
-    moot("DatabaseName", "S"),
-    refused("EnableGlobalWriteForwarding", "CM", "send writes to the global writer endpoint"),
-    refused("EnableInternetAccessGateway WithExpressConfiguration", SETS, "clients connect through the region's gateways, so leave it out"),
-    refused("EnableLimitlessDatabase", "CM", "a cluster has one writer, so leave it out"),
-    refused("EnableLocalWriteForwarding", "CM", "send writes to the cluster's endpoint"),
+    moot(&["DatabaseName"], "S"),
+    refused(&["EnableGlobalWriteForwarding"], "CM", "send writes to the global writer endpoint"),
+    refused(&["EnableInternetAccessGateway", "WithExpressConfiguration"], SETS, "clients connect through the region's gateways, so leave it out"),
+    refused(&["EnableLimitlessDatabase"], "CM", "a cluster has one writer, so leave it out"),
+    refused(&["EnableLocalWriteForwarding"], "CM", "send writes to the cluster's endpoint"),
     // Endpoints are reached in one way, and no cluster is shared with the account.
-    moot("EnableVPCNetworking IncludeShared", "CMSPL"),
+    moot(&["EnableVPCNetworking", "IncludeShared"], "CMSPL"),
     only("EngineMode", SETS, &["provisioned"], "Serverless v2 runs in that mode too").shown(),
-    acted("NewDBClusterIdentifier", "M"),
-    refused("OptionGroupName", SETS, "DB clusters have no option groups, so leave it out"),
-    acted("Port", SETS),
-    refused("RdsCustomClusterConfiguration", "CSP", "RDS Custom is not offered, so leave it out"),
-    acted("RestoreToTime RestoreType SourceDBClusterIdentifier SourceDbClusterResourceId", "P"),
-    acted("SnapshotIdentifier", "S"),
-    acted("TargetDBInstanceIdentifier", "F"),
+    acted(&["NewDBClusterIdentifier"], "M"),
+    refused(&["OptionGroupName"], SETS, "DB clusters have no option groups, so leave it out"),
+    acted(&["Port"], SETS),
+    refused(&["RdsCustomClusterConfiguration"], "CSP", "RDS Custom is not offered, so leave it out"),
+    acted(&["RestoreToTime", "RestoreType", "SourceDBClusterIdentifier", "SourceDbClusterResourceId"], "P"),
+    acted(&["SnapshotIdentifier"], "S"),
+    acted(&["TargetDBInstanceIdentifier"], "F"),
 ];
 
 #[rustfmt::skip]
 const AURORA: &[Row] = &[
-    refused("AllocatedStorage Iops", SETS, GROWS),
+    refused(&["AllocatedStorage", "Iops"], SETS, GROWS),
     flag("AutoMinorVersionUpgrade", "CM").or("true").inherited().recorded(),
     flag("CopyTagsToSnapshot", SETS).inherited(),
-    refused("DBClusterInstanceClass PubliclyAccessible", SETS, "set it for each DB instance"),
-    acted("DBInstanceParameterGroupName", "M"),
-    refused("DBSubnetGroupName", "M", "restore the cluster into the other group"),
+    refused(&["DBClusterInstanceClass", "PubliclyAccessible"], SETS, "set it for each DB instance"),
+    acted(&["DBInstanceParameterGroupName"], "M"),
+    refused(&["DBSubnetGroupName"], "M", "restore the cluster into the other group"),
     words("DatabaseInsightsMode", "CM", INSIGHTS_MODES).or("standard").inherited().recorded().called("database insights mode"),
-    acted("DeleteDBInstances", "D"),
+    acted(&["DeleteDBInstances"], "D"),
     flag("EnableHttpEndpoint", "CM").shown_as("HttpEndpointEnabled"),
     words("MonitoringInterval", SETS, MONITORING_INTERVALS).or("0").inherited().recorded().called("monitoring interval"),
     text("MonitoringRoleArn", SETS).inherited().recorded(),
-    acted("GlobalClusterIdentifier ReplicationSourceIdentifier", "C"),
-    acted("ServerlessV2ScalingConfiguration", SETS),
+    acted(&["GlobalClusterIdentifier", "ReplicationSourceIdentifier"], "C"),
+    acted(&["ServerlessV2ScalingConfiguration"], SETS),
     // AWS does not show the type `aurora`.
     text("StorageType", SETS).or("aurora").refusing(AURORA_STORAGE, "a cluster is stored in its volume").inherited().recorded().hidden(),
-    refused("TagSpecifications", "CSP", "tag the cluster and set CopyTagsToSnapshot"),
+    refused(&["TagSpecifications"], "CSP", "tag the cluster and set CopyTagsToSnapshot"),
     SECURITY_GROUPS,
 ];
 
 #[rustfmt::skip]
 const MULTI_AZ: &[Row] = &[
     class("DBClusterInstanceClass"),
-    refused("DBInstanceParameterGroupName", "M", "use DBClusterParameterGroupName"),
+    refused(&["DBInstanceParameterGroupName"], "M", "use DBClusterParameterGroupName"),
     // Its DB instances always go with it.
-    moot("DeleteDBInstances", "D"),
-    refused("EnableHttpEndpoint", "CM", "only Aurora has the Data API, so connect with a driver").shown_as("HttpEndpointEnabled"),
-    refused("GlobalClusterIdentifier", "C", "only Aurora has global databases"),
-    refused("MaxAllocatedStorage", SETS, "raise AllocatedStorage yourself"),
-    refused("Port", "M", "The port of a Multi-AZ DB cluster cannot be modified."),
-    refused("ReplicationSourceIdentifier", "C", "use CreateDBInstanceReadReplica"),
+    moot(&["DeleteDBInstances"], "D"),
+    refused(&["EnableHttpEndpoint"], "CM", "only Aurora has the Data API, so connect with a driver").shown_as("HttpEndpointEnabled"),
+    refused(&["GlobalClusterIdentifier"], "C", "only Aurora has global databases"),
+    refused(&["MaxAllocatedStorage"], SETS, "raise AllocatedStorage yourself"),
+    refused(&["Port"], "M", "The port of a Multi-AZ DB cluster cannot be modified."),
+    refused(&["ReplicationSourceIdentifier"], "C", "use CreateDBInstanceReadReplica"),
     only("RestoreType", "P", &["full-copy"], "only Aurora has clones"),
-    refused("ServerlessV2ScalingConfiguration", SETS, "only Aurora has Serverless, so choose an instance class"),
+    refused(&["ServerlessV2ScalingConfiguration"], SETS, "only Aurora has Serverless, so choose an instance class"),
 ];
 
 /// Rows that refuse the settings of the cluster, with AWS's sentences.
@@ -141,14 +141,17 @@ const OF_THE_CLUSTER: &[Row] = of_the_cluster! {
 
 #[rustfmt::skip]
 const AURORA_INSTANCE: &[Row] = &[
-    refused("AllocatedStorage Iops MaxAllocatedStorage StorageThroughput", "CM", GROWS),
+    refused(&["AllocatedStorage", "Iops", "MaxAllocatedStorage", "StorageThroughput"], "CM", GROWS),
     flag("AutoMinorVersionUpgrade", "CM").or("true").recorded(),
     flag("CopyTagsToSnapshot", "CM").inherited().recorded(),
     // The cluster has the version, the secret, the snapshots and the backups.
-    moot("AllowMajorVersionUpgrade DeleteAutomatedBackups EngineLifecycleSupport MasterUserSecretKmsKeyId SkipFinalSnapshot TagSpecifications", "CMD"),
+    moot(&[
+        "AllowMajorVersionUpgrade", "DeleteAutomatedBackups", "EngineLifecycleSupport", "MasterUserSecretKmsKeyId",
+        "SkipFinalSnapshot", "TagSpecifications",
+    ], "CMD"),
     checked("DBInstanceClass", "CM", |name| if name == SERVERLESS_CLASS { Ok(()) } else { known_class(name) }).inherited().pending(),
-    refused("MultiAZ", "CM", "add a DB instance in another zone"),
+    refused(&["MultiAZ"], "CM", "add a DB instance in another zone"),
     number("PromotionTier", "CM", 0, 15).or("1").called("promotion tier"),
-    acted("StorageEncrypted", "C"),
+    acted(&["StorageEncrypted"], "C"),
     only("StorageType", "CM", AURORA_STORAGE, "set the storage type for the DB cluster"),
 ];

@@ -13,35 +13,35 @@ pub static OTHERS: [Table; 14] = [
         ('c', "CreateDBClusterSnapshot"), ('l', "DescribeDBClusterSnapshots"), ('y', "CopyDBClusterSnapshot"), ('d', "DeleteDBClusterSnapshot"),
         ('d', "DescribeDBClusterSnapshotAttributes"), ('a', "ModifyDBClusterSnapshotAttribute"),
     ], &[&[
-        acted("EngineVersion", "M"), refused("OptionGroupName", "M", "name the option group in the restore"),
-        acted("DBSnapshotIdentifier", "CLDAM"), acted("DBClusterSnapshotIdentifier", "clda"),
-        acted("DBInstanceIdentifier", "CL"), acted("DBClusterIdentifier", "cl"),
-        acted("DbiResourceId", "L"), acted("DbClusterResourceId", "l"),
-        acted("OptionGroupName SourceDBSnapshotIdentifier TargetDBSnapshotIdentifier", "Y"),
-        acted("SourceDBClusterSnapshotIdentifier TargetDBClusterSnapshotIdentifier", "y"),
-        acted("CopyTags", "Yy"), acted("Tags", "CYcy"), acted("SnapshotType", "Ll"), acted(PAGE, "Ll"),
-        recorded("AttributeName ValuesToAdd ValuesToRemove", "Aa"),
+        acted(&["EngineVersion"], "M"), refused(&["OptionGroupName"], "M", "name the option group in the restore"),
+        acted(&["DBSnapshotIdentifier"], "CLDAM"), acted(&["DBClusterSnapshotIdentifier"], "clda"),
+        acted(&["DBInstanceIdentifier"], "CL"), acted(&["DBClusterIdentifier"], "cl"),
+        acted(&["DbiResourceId"], "L"), acted(&["DbClusterResourceId"], "l"),
+        acted(&["OptionGroupName", "SourceDBSnapshotIdentifier", "TargetDBSnapshotIdentifier"], "Y"),
+        acted(&["SourceDBClusterSnapshotIdentifier", "TargetDBClusterSnapshotIdentifier"], "y"),
+        acted(&["CopyTags"], "Yy"), acted(&["Tags"], "CYcy"), acted(&["SnapshotType"], "Ll"), acted(PAGE, "Ll"),
+        recorded(&["AttributeName", "ValuesToAdd", "ValuesToRemove"], "Aa"),
         // There is one account: it has all snapshots, and the option group of each.
-        moot("IncludePublic IncludeShared", "Ll"), moot("CopyOptionGroup TagSpecifications", "Y"),
+        moot(&["IncludePublic", "IncludeShared"], "Ll"), moot(&["CopyOptionGroup", "TagSpecifications"], "Y"),
         // The source's ARN names its region, and the link proves who asks.
-        acted("KmsKeyId", "Yy"), moot("PreSignedUrl SourceRegion", "Yy"),
-        refused("SnapshotAvailabilityZone TargetCustomAvailabilityZone", "Y", "snapshots are in the region's archive, so leave it out"),
+        acted(&["KmsKeyId"], "Yy"), moot(&["PreSignedUrl", "SourceRegion"], "Yy"),
+        refused(&["SnapshotAvailabilityZone", "TargetCustomAvailabilityZone"], "Y", "snapshots are in the region's archive, so leave it out"),
         only("SnapshotTarget", "Y", &["region"], "snapshots are in the region's archive"),
     ]]),
     Table::new("automated backups", &[('L', "DescribeDBInstanceAutomatedBackups"), ('D', "DeleteDBInstanceAutomatedBackup")], &[&[
-        acted("DBInstanceAutomatedBackupsArn DbiResourceId", "*"), acted("DBInstanceIdentifier", "L"), acted(PAGE, "L"),
+        acted(&["DBInstanceAutomatedBackupsArn", "DbiResourceId"], "*"), acted(&["DBInstanceIdentifier"], "L"), acted(PAGE, "L"),
     ]]),
     Table::new("replicated backups", &[
         ('A', "StartDBInstanceAutomatedBackupsReplication"), ('Z', "StopDBInstanceAutomatedBackupsReplication"),
     ], &[&[
-        acted("SourceDBInstanceArn", "*"), acted("BackupRetentionPeriod Tags", "A"),
-        acted("KmsKeyId", "A"), moot("PreSignedUrl SourceRegion", "A"),
+        acted(&["SourceDBInstanceArn"], "*"), acted(&["BackupRetentionPeriod", "Tags"], "A"),
+        acted(&["KmsKeyId"], "A"), moot(&["PreSignedUrl", "SourceRegion"], "A"),
     ]]),
     Table::new("custom endpoints", &[
         ('C', "CreateDBClusterEndpoint"), ('L', "DescribeDBClusterEndpoints"), ('M', "ModifyDBClusterEndpoint"), ('D', "DeleteDBClusterEndpoint"),
     ], &[&[
-        acted("DBClusterEndpointIdentifier", "*"), acted("DBClusterIdentifier", "CL"), acted("Tags", "C"), acted(PAGE, "L"),
-        acted("EndpointType ExcludedMembers StaticMembers", "CM"),
+        acted(&["DBClusterEndpointIdentifier"], "*"), acted(&["DBClusterIdentifier"], "CL"), acted(&["Tags"], "C"), acted(PAGE, "L"),
+        acted(&["EndpointType", "ExcludedMembers", "StaticMembers"], "CM"),
     ]]),
     Table::new("parameter groups", &[
         ('C', "CreateDBParameterGroup"), ('Y', "CopyDBParameterGroup"), ('L', "DescribeDBParameterGroups"), ('P', "DescribeDBParameters"),
@@ -50,34 +50,37 @@ pub static OTHERS: [Table; 14] = [
         ('p', "DescribeDBClusterParameters"), ('m', "ModifyDBClusterParameterGroup"), ('r', "ResetDBClusterParameterGroup"),
         ('d', "DeleteDBClusterParameterGroup"), ('E', "DescribeEngineDefaultClusterParameters"),
     ], &[&[
-        acted("DBParameterGroupName", "CLPMRD"), acted("DBClusterParameterGroupName", "clpmrd"),
-        acted("SourceDBParameterGroupIdentifier TargetDBParameterGroupDescription TargetDBParameterGroupIdentifier", "Y"),
-        acted("SourceDBClusterParameterGroupIdentifier TargetDBClusterParameterGroupDescription TargetDBClusterParameterGroupIdentifier", "y"),
-        acted("DBParameterGroupFamily", "CcE"), acted("Description", "Cc"), acted("Tags", "CcYy"), acted(PAGE, "LlPpE"),
-        acted("Parameters", "MmRr"), acted("ResetAllParameters", "Rr"), acted("Source", "Pp"),
+        acted(&["DBParameterGroupName"], "CLPMRD"), acted(&["DBClusterParameterGroupName"], "clpmrd"),
+        acted(&["SourceDBParameterGroupIdentifier", "TargetDBParameterGroupDescription", "TargetDBParameterGroupIdentifier"], "Y"),
+        acted(&[
+            "SourceDBClusterParameterGroupIdentifier", "TargetDBClusterParameterGroupDescription",
+            "TargetDBClusterParameterGroupIdentifier",
+        ], "y"),
+        acted(&["DBParameterGroupFamily"], "CcE"), acted(&["Description"], "Cc"), acted(&["Tags"], "CcYy"), acted(PAGE, "LlPpE"),
+        acted(&["Parameters"], "MmRr"), acted(&["ResetAllParameters"], "Rr"), acted(&["Source"], "Pp"),
     ]]),
     Table::new("option groups", &[
         ('C', "CreateOptionGroup"), ('L', "DescribeOptionGroups"), ('O', "DescribeOptionGroupOptions"), ('M', "ModifyOptionGroup"), ('D', "DeleteOptionGroup"),
     ], &[&[
-        acted("OptionGroupName", "CLMD"), acted("EngineName MajorEngineVersion", "CLO"), acted("OptionGroupDescription Tags", "C"),
-        acted("OptionsToInclude OptionsToRemove", "M"), acted(PAGE, "LO"),
+        acted(&["OptionGroupName"], "CLMD"), acted(&["EngineName", "MajorEngineVersion"], "CLO"), acted(&["OptionGroupDescription", "Tags"], "C"),
+        acted(&["OptionsToInclude", "OptionsToRemove"], "M"), acted(PAGE, "LO"),
         // The one option needs no restart, so it never waits for the maintenance window.
-        moot("ApplyImmediately", "M"),
+        moot(&["ApplyImmediately"], "M"),
     ]]),
     Table::new("subnet groups", &[
         ('C', "CreateDBSubnetGroup"), ('L', "DescribeDBSubnetGroups"), ('M', "ModifyDBSubnetGroup"), ('D', "DeleteDBSubnetGroup"),
     ], &[&[
-        acted("DBSubnetGroupName", "*"), acted("DBSubnetGroupDescription", "CM"), acted("Tags", "C"), acted(PAGE, "L"),
-        recorded("SubnetIds", "CM"),
+        acted(&["DBSubnetGroupName"], "*"), acted(&["DBSubnetGroupDescription"], "CM"), acted(&["Tags"], "C"), acted(PAGE, "L"),
+        recorded(&["SubnetIds"], "CM"),
     ]]),
     Table::new("roles and activity streams", &[
         ('I', "AddRoleToDBInstance"), ('I', "RemoveRoleFromDBInstance"), ('C', "AddRoleToDBCluster"), ('C', "RemoveRoleFromDBCluster"),
         ('A', "StartActivityStream"), ('Z', "StopActivityStream"),
     ], &[&[
-        acted("DBInstanceIdentifier", "I"), acted("DBClusterIdentifier", "C"), acted("ResourceArn", "AZ"),
-        recorded("FeatureName RoleArn", "IC"), recorded("KmsKeyId Mode", "A"),
+        acted(&["DBInstanceIdentifier"], "I"), acted(&["DBClusterIdentifier"], "C"), acted(&["ResourceArn"], "AZ"),
+        recorded(&["FeatureName", "RoleArn"], "IC"), recorded(&["KmsKeyId", "Mode"], "A"),
         // Nothing restarts, and the native fields are Oracle's and SQL Server's.
-        moot("ApplyImmediately", "AZ"), moot("EngineNativeAuditFieldsIncluded", "A"),
+        moot(&["ApplyImmediately"], "AZ"), moot(&["EngineNativeAuditFieldsIncluded"], "A"),
     ]]),
     Table::new("proxies", &[
         ('C', "CreateDBProxy"), ('L', "DescribeDBProxies"), ('M', "ModifyDBProxy"), ('D', "DeleteDBProxy"),
@@ -86,12 +89,14 @@ pub static OTHERS: [Table; 14] = [
         ('R', "RegisterDBProxyTargets"), ('R', "DeregisterDBProxyTargets"),
     ], &[&[
         // AWS documents filters of these actions as not supported.
-        moot("Filters", "Llg"), acted(PAGE, "Llg"),
-        acted("DBProxyName", "CLMDclGgR"), acted("DBProxyEndpointName", "clmd"), acted("TargetGroupName", "GgR"), acted("Tags", "Cc"),
-        acted("EngineFamily", "C"), acted("Auth DebugLogging IdleClientTimeout RequireTLS RoleArn", "CM"), acted("NewDBProxyName", "M"),
-        acted("TargetRole", "c"), acted("NewDBProxyEndpointName", "m"), acted("ConnectionPoolConfig", "G"),
-        acted("DBClusterIdentifiers DBInstanceIdentifiers", "R"),
-        recorded("VpcSubnetIds", "Cc"), recorded("VpcSecurityGroupIds", "Ccm"), recorded("SecurityGroups", "M"),
+        moot(&["Filters"], "Llg"), acted(PAGE, "Llg"),
+        acted(&["DBProxyName"], "CLMDclGgR"), acted(&["DBProxyEndpointName"], "clmd"), acted(&["TargetGroupName"], "GgR"), acted(&["Tags"], "Cc"),
+        acted(&["EngineFamily"], "C"), acted(&["Auth", "DebugLogging", "IdleClientTimeout", "RequireTLS", "RoleArn"], "CM"), acted(&[
+            "NewDBProxyName",
+        ], "M"),
+        acted(&["TargetRole"], "c"), acted(&["NewDBProxyEndpointName"], "m"), acted(&["ConnectionPoolConfig"], "G"),
+        acted(&["DBClusterIdentifiers", "DBInstanceIdentifiers"], "R"),
+        recorded(&["VpcSubnetIds"], "Cc"), recorded(&["VpcSecurityGroupIds"], "Ccm"), recorded(&["SecurityGroups"], "M"),
         only("DefaultAuthScheme", "CM", &["NONE"], "give each user a secret, with IAMAuth REQUIRED"),
         only("EndpointNetworkType", "Cc", &["IPV4"], "a region has one network"),
         only("TargetConnectionNetworkType", "C", &["IPV4"], "a region has one network"),
@@ -100,30 +105,35 @@ pub static OTHERS: [Table; 14] = [
     Table::new("blue/green deployments", &[
         ('C', "CreateBlueGreenDeployment"), ('L', "DescribeBlueGreenDeployments"), ('S', "SwitchoverBlueGreenDeployment"), ('D', "DeleteBlueGreenDeployment"),
     ], &[&[
-        acted("BlueGreenDeploymentIdentifier", "LSD"), acted(PAGE, "L"), acted("SwitchoverTimeout", "S"), acted("DeleteTarget", "D"),
-        acted("BlueGreenDeploymentName Source Tags TargetAllocatedStorage TargetDBClusterParameterGroupName TargetDBInstanceClass TargetDBParameterGroupName TargetEngineVersion", "C"),
-        recorded("TargetIops TargetStorageType", "C"),
+        acted(&["BlueGreenDeploymentIdentifier"], "LSD"), acted(PAGE, "L"), acted(&["SwitchoverTimeout"], "S"), acted(&["DeleteTarget"], "D"),
+        acted(&[
+            "BlueGreenDeploymentName", "Source", "Tags", "TargetAllocatedStorage", "TargetDBClusterParameterGroupName",
+            "TargetDBInstanceClass", "TargetDBParameterGroupName", "TargetEngineVersion",
+        ], "C"),
+        recorded(&["TargetIops", "TargetStorageType"], "C"),
         // There is one layout of storage.
-        moot("UpgradeTargetStorageConfig", "C"),
-        refused("TargetResourceConfigurations TargetStorageThroughput", "C", "modify the green side once it is available"),
+        moot(&["UpgradeTargetStorageConfig"], "C"),
+        refused(&["TargetResourceConfigurations", "TargetStorageThroughput"], "C", "modify the green side once it is available"),
     ]]),
     Table::new("global clusters", &[
         ('C', "CreateGlobalCluster"), ('L', "DescribeGlobalClusters"), ('M', "ModifyGlobalCluster"), ('D', "DeleteGlobalCluster"),
         ('R', "RemoveFromGlobalCluster"), ('S', "SwitchoverGlobalCluster"), ('F', "FailoverGlobalCluster"),
     ], &[&[
-        acted("GlobalClusterIdentifier", "*"), acted(PAGE, "L"), acted("DeletionProtection EngineVersion", "CM"), acted("NewGlobalClusterIdentifier", "M"),
-        acted("DatabaseName Engine SourceDBClusterIdentifier StorageEncrypted Tags", "C"), recorded("EngineLifecycleSupport", "C"),
-        acted("DbClusterIdentifier", "R"), acted("TargetDbClusterIdentifier", "SF"), acted("AllowDataLoss Switchover", "F"),
+        acted(&["GlobalClusterIdentifier"], "*"), acted(PAGE, "L"), acted(&["DeletionProtection", "EngineVersion"], "CM"), acted(&[
+            "NewGlobalClusterIdentifier",
+        ], "M"),
+        acted(&["DatabaseName", "Engine", "SourceDBClusterIdentifier", "StorageEncrypted", "Tags"], "C"), recorded(&["EngineLifecycleSupport"], "C"),
+        acted(&["DbClusterIdentifier"], "R"), acted(&["TargetDbClusterIdentifier"], "SF"), acted(&["AllowDataLoss", "Switchover"], "F"),
         // Another version is refused.
-        moot("AllowMajorVersionUpgrade", "M"),
+        moot(&["AllowMajorVersionUpgrade"], "M"),
     ]]),
-    Table::new("the Data API", &[('E', "EnableHttpEndpoint"), ('E', "DisableHttpEndpoint")], &[&[acted("ResourceArn", "E")]]),
+    Table::new("the Data API", &[('E', "EnableHttpEndpoint"), ('E', "DisableHttpEndpoint")], &[&[acted(&["ResourceArn"], "E")]]),
     Table::new("event subscriptions", &[
         ('C', "CreateEventSubscription"), ('L', "DescribeEventSubscriptions"), ('M', "ModifyEventSubscription"), ('D', "DeleteEventSubscription"),
         ('I', "AddSourceIdentifierToSubscription"), ('I', "RemoveSourceIdentifierFromSubscription"),
     ], &[&[
-        acted("SubscriptionName", "*"), acted("Tags", "C"), acted(PAGE, "L"),
-        acted("Enabled EventCategories SnsTopicArn SourceType", "CM"), acted("SourceIds", "C"), acted("SourceIdentifier", "I"),
+        acted(&["SubscriptionName"], "*"), acted(&["Tags"], "C"), acted(PAGE, "L"),
+        acted(&["Enabled", "EventCategories", "SnsTopicArn", "SourceType"], "CM"), acted(&["SourceIds"], "C"), acted(&["SourceIdentifier"], "I"),
     ]]),
     Table::new("tags, logs, events, maintenance and the offer", &[
         ('T', "AddTagsToResource"), ('U', "RemoveTagsFromResource"), ('t', "ListTagsForResource"), ('F', "DescribeDBLogFiles"),
@@ -132,15 +142,17 @@ pub static OTHERS: [Table; 14] = [
         ('A', "DescribeCertificates"),
     ], &[&[
         // AWS documents filters of these actions as not supported.
-        moot("Filters", "tEe"), acted(PAGE, "FEWVOA"),
-        acted("ResourceName", "TUt"), acted("Tags", "T"), acted("TagKeys", "U"),
-        acted("DBInstanceIdentifier", "Ff"), acted("FileLastWritten FileSize FilenameContains", "F"), acted("LogFileName Marker NumberOfLines", "f"),
-        acted("SourceType", "Ee"), acted("Duration EndTime EventCategories SourceIdentifier StartTime", "E"),
-        acted("ResourceIdentifier", "Ww"), acted("ApplyAction OptInType", "w"),
-        acted("Engine EngineVersion", "VO"), acted("DBParameterGroupFamily DefaultOnly", "V"),
+        moot(&["Filters"], "tEe"), acted(PAGE, "FEWVOA"),
+        acted(&["ResourceName"], "TUt"), acted(&["Tags"], "T"), acted(&["TagKeys"], "U"),
+        acted(&["DBInstanceIdentifier"], "Ff"), acted(&["FileLastWritten", "FileSize", "FilenameContains"], "F"), acted(&[
+            "LogFileName", "Marker", "NumberOfLines",
+        ], "f"),
+        acted(&["SourceType"], "Ee"), acted(&["Duration", "EndTime", "EventCategories", "SourceIdentifier", "StartTime"], "E"),
+        acted(&["ResourceIdentifier"], "Ww"), acted(&["ApplyAction", "OptInType"], "w"),
+        acted(&["Engine", "EngineVersion"], "VO"), acted(&["DBParameterGroupFamily", "DefaultOnly"], "V"),
         // No version is deprecated, and these lists are Oracle's and SQL Server's.
-        moot("IncludeAll ListSupportedCharacterSets ListSupportedTimezones", "V"),
-        acted("AvailabilityZoneGroup DBInstanceClass LicenseModel Vpc", "O"),
-        acted("CertificateIdentifier", "A"),
+        moot(&["IncludeAll", "ListSupportedCharacterSets", "ListSupportedTimezones"], "V"),
+        acted(&["AvailabilityZoneGroup", "DBInstanceClass", "LicenseModel", "Vpc"], "O"),
+        acted(&["CertificateIdentifier"], "A"),
     ]]),
 ];

@@ -12,7 +12,7 @@ use crate::offerings::find_class;
 /// The actions that create or modify a resource.
 pub(super) const SETS: &str = "CMRSP";
 /// The request parameters of every action that lists something.
-pub(super) const PAGE: &str = "Filters Marker MaxRecords";
+pub(super) const PAGE: &[&str] = &["Filters", "Marker", "MaxRecords"];
 pub(super) const MONITORING_INTERVALS: &[&str] = &["0", "1", "5", "10", "15", "30", "60"];
 pub(super) const INSIGHTS_MODES: &[&str] = &["standard", "advanced"];
 const LIFECYCLES: &[&str] = &[
@@ -33,38 +33,38 @@ pub(super) fn known_class(name: &str) -> Result<(), String> {
 
 #[rustfmt::skip]
 pub(super) const ROWS: &[Row] = &[
-    acted("AllowMajorVersionUpgrade ApplyImmediately RotateMasterUserPassword", "M"),
-    refused("AwsBackupRecoveryPointArn", "M", "AWS Backup is not offered, so set BackupRetentionPeriod"),
-    recorded("CACertificateIdentifier", SETS),
-    refused("CharacterSetName DBSystemId", "C", "it is for Oracle, so leave it out"),
-    acted("CloudwatchLogsExportConfiguration", "M"),
+    acted(&["AllowMajorVersionUpgrade", "ApplyImmediately", "RotateMasterUserPassword"], "M"),
+    refused(&["AwsBackupRecoveryPointArn"], "M", "AWS Backup is not offered, so set BackupRetentionPeriod"),
+    recorded(&["CACertificateIdentifier"], SETS),
+    refused(&["CharacterSetName", "DBSystemId"], "C", "it is for Oracle, so leave it out"),
+    acted(&["CloudwatchLogsExportConfiguration"], "M"),
     flag("DeletionProtection", SETS),
-    acted("DeleteAutomatedBackups FinalDBSnapshotIdentifier SkipFinalSnapshot", "D"),
-    refused("Domain DomainIAMRoleName", SETS, "directories are not offered, so use passwords or IAM authentication"),
-    acted("EnableCloudwatchLogsExports", "CRSP"),
+    acted(&["DeleteAutomatedBackups", "FinalDBSnapshotIdentifier", "SkipFinalSnapshot"], "D"),
+    refused(&["Domain", "DomainIAMRoleName"], SETS, "directories are not offered, so use passwords or IAM authentication"),
+    acted(&["EnableCloudwatchLogsExports"], "CRSP"),
     flag("EnableIAMDatabaseAuthentication", SETS).pending().shown_as("IAMDatabaseAuthenticationEnabled"),
-    acted("EnablePerformanceInsights", SETS).or("false").shown_as("PerformanceInsightsEnabled"),
-    acted("Engine", "CMSP").shown(),
+    acted(&["EnablePerformanceInsights"], SETS).or("false").shown_as("PerformanceInsightsEnabled"),
+    acted(&["Engine"], "CMSP").shown(),
     words("EngineLifecycleSupport", "CMSP", LIFECYCLES).or(LIFECYCLES[1]).recorded(),
-    acted("EngineVersion", "CMS").shown(),
+    acted(&["EngineVersion"], "CMS").shown(),
     acted(PAGE, "L"),
-    acted("KmsKeyId", "CRSP").shown(),
-    acted("ManageMasterUserPassword MasterUserPassword", "CM"),
-    refused("ManageMasterUserPassword", "SP", "restore first, then modify the result"),
+    acted(&["KmsKeyId"], "CRSP").shown(),
+    acted(&["ManageMasterUserPassword", "MasterUserPassword"], "CM"),
+    refused(&["ManageMasterUserPassword"], "SP", "restore first, then modify the result"),
     only("MasterUserAuthenticationType", "CM", &["password"], "grant the master user IAM authentication in SQL"),
-    acted("MasterUserSecretKmsKeyId", "CM"),
-    moot("MasterUserSecretKmsKeyId", "SP"),
-    acted("MasterUsername", "C").shown(),
+    acted(&["MasterUserSecretKmsKeyId"], "CM"),
+    moot(&["MasterUserSecretKmsKeyId"], "SP"),
+    acted(&["MasterUsername"], "C").shown(),
     only("NetworkType", SETS, &["IPV4"], "endpoints have IPv4 addresses").shown(),
-    recorded("PerformanceInsightsKMSKeyId", SETS).shown(),
-    acted("PerformanceInsightsRetentionPeriod", SETS).shown(),
+    recorded(&["PerformanceInsightsKMSKeyId"], SETS).shown(),
+    acted(&["PerformanceInsightsRetentionPeriod"], SETS).shown(),
     // The source's ARN names its region, and the link proves who asks.
-    moot("PreSignedUrl SourceRegion", "CR"),
-    acted("PreferredBackupWindow", "CMSPO").shown(),
-    acted("PreferredMaintenanceWindow", "CM").shown(),
+    moot(&["PreSignedUrl", "SourceRegion"], "CR"),
+    acted(&["PreferredBackupWindow"], "CMSPO").shown(),
+    acted(&["PreferredMaintenanceWindow"], "CM").shown(),
     flag("StorageEncrypted", "C").inherited(),
-    acted("Tags", "CRSP"),
-    acted("UseLatestRestorableTime", "P"),
+    acted(&["Tags"], "CRSP"),
+    acted(&["UseLatestRestorableTime"], "P"),
 ];
 
 /// The row of security groups.

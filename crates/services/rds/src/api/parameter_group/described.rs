@@ -16,10 +16,10 @@ pub(super) async fn parameters_of(
     versions: &[EngineVersion],
     can_ask: bool,
 ) -> Result<Vec<EngineParameters>> {
-    let mut bell = context.catalog().view().subscribe();
+    let mut wakeup = context.catalog().view().subscribe();
     let all = async {
         loop {
-            bell.mark_unchanged();
+            wakeup.mark_unchanged();
             let mut found = Vec::new();
             for of in versions {
                 found.extend(retry(|| find_or_ask(context, of, can_ask)).await?);
@@ -27,7 +27,7 @@ pub(super) async fn parameters_of(
             if found.len() == versions.len() {
                 return Ok(found);
             }
-            if bell.changed().await.is_err() {
+            if wakeup.changed().await.is_err() {
                 return Err(RdsError::RegionStarting(context.region.name.clone()));
             }
         }

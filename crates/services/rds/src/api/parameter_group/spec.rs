@@ -154,7 +154,7 @@ fn adjust(program: Program, name: &str, spec: &mut ParameterSpec) {
             let offered = PRELOAD_LIBRARIES.iter().map(|library| library.name);
             (
                 offered
-                    .chain(LIBRARIES_NOT_OFFERED.split_whitespace())
+                    .chain(LIBRARIES_NOT_OFFERED.iter().copied())
                     .collect(),
                 true,
             )

@@ -4,14 +4,14 @@ use quorate_control::{Stored, Txn, retry};
 
 use crate::api::instance::create::{insert, intent};
 use crate::api::snapshot::restore::settings;
-use crate::api::{Context, RdsError, Reply, backup, identifier, moment};
+use crate::api::{Context, RdsError, Reply, backup, identifier, restore_time};
 use crate::model::{Instance, InstanceBackup, Snapshot};
 
 /// `RestoreDBInstanceToPointInTime`. The master user's password is the one that the source has.
 pub(crate) async fn restore_to_point_in_time(context: &Context<'_>) -> Reply {
     const NAME: &str = "TargetDBInstanceIdentifier";
     let params = &context.params;
-    let to = moment::asked(params, "RestoreTime")?;
+    let to = restore_time::asked(params, "RestoreTime")?;
     let id = context.record_id(identifier::new_id(params, NAME)?);
     let tags = context.tags()?;
     let (source, restore) = backup::source(context, to).await?;

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use super::Rule;
 
 /// Rules with the names that they are for. A name may begin or end with `*`. The first rule for a name holds.
-pub(super) type Table = &'static [(Rule, &'static str)];
+pub(super) type Table = &'static [(Rule, &'static [&'static str])];
 
 /// A table with an index: controllers and agents ask for each parameter several times a second.
 pub(in crate::offerings) struct Rules {
@@ -20,7 +20,7 @@ impl Rules {
         let mut exact = HashMap::new();
         let mut patterns = Vec::new();
         for (place, (_, names)) in table.iter().enumerate() {
-            for name in names.split_whitespace() {
+            for &name in *names {
                 if name.contains('*') {
                     patterns.push((name, place));
                 } else {
@@ -46,10 +46,8 @@ impl Rules {
     }
 }
 
-pub(in crate::offerings) fn is_among(name: &str, patterns: &str) -> bool {
-    patterns
-        .split_whitespace()
-        .any(|pattern| fits(name, pattern))
+pub(in crate::offerings) fn is_among(name: &str, patterns: &[&str]) -> bool {
+    patterns.iter().any(|pattern| fits(name, pattern))
 }
 
 fn fits(name: &str, pattern: &str) -> bool {

@@ -8,7 +8,7 @@ use quorate_control::{Stored, Txn, retry};
 use crate::api::constraints::{Body, check};
 use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
-use crate::api::shown::seconds;
+use crate::api::response::seconds;
 use crate::api::tables::backups::source;
 use crate::api::tables::read::named_table;
 use crate::backups::close;
@@ -147,17 +147,17 @@ impl Recoverable {
     }
 
     /// The requested point in time, or else the present. One outside the PITR window is refused with `code`.
-    pub(super) fn moment(
+    pub(super) fn point_in_time(
         &self,
         asked: Option<UnixMillis>,
         code: &'static str,
     ) -> Result<BackupPoint, ApiError> {
         let (earliest, _) = self.backup.record.window(UnixMillis::now());
-        let moment = asked.unwrap_or(self.present);
+        let point_in_time = asked.unwrap_or(self.present);
         // Some SDKs send whole seconds, also of the earliest time that they were told.
-        if moment.0 < earliest.0 - earliest.0 % 1_000 || moment > self.present {
+        if point_in_time.0 < earliest.0 - earliest.0 % 1_000 || point_in_time > self.present {
             let why = format!(
-                "The time {moment} is not within the recovery window: it must be between {earliest} and {}",
+                "The time {point_in_time} is not within the recovery window: it must be between {earliest} and {}",
                 self.present
             );
             return Err(ApiError::dynamodb(code, why));
@@ -165,7 +165,7 @@ impl Recoverable {
         Ok(BackupPoint {
             backup: self.backup.id.clone(),
             table_name: self.backup.record.table_name.clone(),
-            moment: moment.max(earliest),
+            point_in_time: point_in_time.max(earliest),
             region: None,
         })
     }

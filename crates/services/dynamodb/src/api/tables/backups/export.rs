@@ -10,7 +10,7 @@ use quorate_dynamo_files::Encoding;
 use crate::api::constraints::{Fields, required};
 use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
-use crate::api::shown::seconds;
+use crate::api::response::seconds;
 use crate::api::tables::backups::continuous::Recoverable;
 use crate::api::tables::backups::transfer::{
     EXPORTS, TEXT_CHARS_MAX, TransferRequest, answer, new_id,
@@ -34,7 +34,7 @@ pub(in crate::api::tables) async fn export(
         .choice("S3SseAlgorithm", &["AES256", "KMS"])?
         .unwrap_or("AES256");
     let sse_key = fields.bounded("S3SseKmsKeyId", 2 * TEXT_CHARS_MAX)?;
-    let (increment, moment) = read_times(fields)?;
+    let (increment, point_in_time) = read_times(fields)?;
     fields.all_known()?;
     let begun = retry(|| async {
         if let Some(earlier) = asked.repeated(context, &EXPORTS).await? {
@@ -42,11 +42,11 @@ pub(in crate::api::tables) async fn export(
         }
         let source = Recoverable::find(context, name).await?;
         context.require_key(&source.table)?;
-        let of = source.moment(moment, BAD_TIME)?;
+        let of = source.point_in_time(point_in_time, BAD_TIME)?;
         let mut increment = increment;
         if let Some(Increment { from, .. }) = &mut increment {
-            *from = source.moment(Some(*from), BAD_TIME)?.moment;
-            if !(1..=DAY_MS).contains(&of.moment.millis_since(*from)) {
+            *from = source.point_in_time(Some(*from), BAD_TIME)?.point_in_time;
+            if !(1..=DAY_MS).contains(&of.point_in_time.millis_since(*from)) {
                 let why = "ExportToTime must be after ExportFromTime, by 24 hours at most";
                 return Err(Attempt::from(ApiError::dynamodb(BAD_TIME, why)));
             }
@@ -76,7 +76,7 @@ fn read_times(fields: &Fields<'_>) -> Result<(Option<Increment>, Option<UnixMill
         fields.structure(NAME, NAME)?,
         fields.time("ExportTime")?,
     ) {
-        (false, None, moment) => Ok((None, moment)),
+        (false, None, point_in_time) => Ok((None, point_in_time)),
         (true, Some(fields), None) => {
             let view = fields.choice("ExportViewType", &["NEW_IMAGE", "NEW_AND_OLD_IMAGES"])?;
             let from = required("ExportFromTime", fields.time("ExportFromTime")?)?;
@@ -103,14 +103,14 @@ pub(super) fn shown(
     tally: Option<&Tally>,
 ) -> Value {
     let tally = tally.filter(|tally| tally.failure.is_none());
-    let moment = seconds(export.of.moment);
+    let point_in_time = seconds(export.of.point_in_time);
     json!({
         "ExportType": export.increment.map_or("FULL_EXPORT", |_| "INCREMENTAL_EXPORT"),
         "ExportFormat": export.encoding.name(),
-        "ExportTime": export.increment.is_none().then_some(&moment),
+        "ExportTime": export.increment.is_none().then_some(&point_in_time),
         "IncrementalExportSpecification": export.increment.map(|increment| json!({
             "ExportFromTime": seconds(increment.from),
-            "ExportToTime": moment,
+            "ExportToTime": point_in_time,
             "ExportViewType": increment.view(),
         })),
         "S3Bucket": transfer.place.bucket,

@@ -7,7 +7,7 @@ use quorate_control::{Stored, retry};
 use crate::api::constraints::{Fields, below_table, check, required};
 use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
-use crate::api::shown::{page, present, seconds};
+use crate::api::response::{page, present, seconds};
 use crate::api::tables::backups::source;
 use crate::api::tables::describe::{billing_mode, table_description};
 use crate::backups::{close, is_read};

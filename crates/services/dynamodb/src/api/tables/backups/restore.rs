@@ -8,9 +8,9 @@ use quorate_control::{Stored, Txn, retry};
 use crate::api::constraints::{Fields, Violations, required};
 use crate::api::context::{Attempt, Context};
 use crate::api::error::ApiError;
-use crate::api::tables::backups::asked;
 use crate::api::tables::backups::continuous::Recoverable;
 use crate::api::tables::backups::far::Far;
+use crate::api::tables::backups::on_demand;
 use crate::api::tables::create::{GLOBAL_KEYS_MAX, insert};
 use crate::api::tables::describe::table_description;
 use crate::api::tables::request::{IndexRequest, KeyRequest, SseRequest, Units, check_billing};
@@ -30,7 +30,7 @@ pub(in crate::api::tables) async fn from_backup(
     let restored = retry(|| async {
         let backup = match &far {
             Some(far) => far.backup(context).await?,
-            None => asked::find(context, arn).await?,
+            None => on_demand::find(context, arn).await?,
         };
         let record = &backup.record;
         if record.state != BackupState::Whole {
@@ -43,7 +43,7 @@ pub(in crate::api::tables) async fn from_backup(
         let from = BackupPoint {
             backup: backup.id.clone(),
             table_name: record.table_name.clone(),
-            moment: record.created_at(),
+            point_in_time: record.created_at(),
             region: far.as_ref().map(|far| far.region.clone()),
         };
         let filling = Filling::Restore {
@@ -71,13 +71,13 @@ pub(in crate::api::tables) async fn to_point_in_time(
     } else {
         fields.table(context, "SourceTableArn")?
     });
-    let moment = fields.time("RestoreDateTime")?;
+    let point_in_time = fields.time("RestoreDateTime")?;
     let latest = fields.boolean("UseLatestRestorableTime")?;
     let target = Target::read(context, fields)?;
     let source = source.ok_or_else(|| {
         ApiError::invalid("Exactly one of SourceTableArn and SourceTableName must be specified")
     })?;
-    if moment.is_some() == (latest == Some(true)) {
+    if point_in_time.is_some() == (latest == Some(true)) {
         return Err(ApiError::invalid(
             "Exactly one of RestoreDateTime and UseLatestRestorableTime must be specified",
         ));
@@ -89,7 +89,7 @@ pub(in crate::api::tables) async fn to_point_in_time(
         };
         let from = BackupPoint {
             region: far.as_ref().map(|far| far.region.clone()),
-            ..source.moment(moment, "InvalidRestoreTimeException")?
+            ..source.point_in_time(point_in_time, "InvalidRestoreTimeException")?
         };
         let filling = Filling::Restore {
             from,

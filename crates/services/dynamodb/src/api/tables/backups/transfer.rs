@@ -10,7 +10,7 @@ use crate::api::constraints::{Fields, below_table};
 use crate::api::context::Context;
 use crate::api::error::ApiError;
 use crate::api::items::fingerprint::request_token;
-use crate::api::shown::{page, present, seconds};
+use crate::api::response::{page, present, seconds};
 use crate::api::tables::backups::{export, import};
 use crate::model::{BucketPlace, TableRecord, Transfer, Way};
 

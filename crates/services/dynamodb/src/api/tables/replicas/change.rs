@@ -91,7 +91,7 @@ fn not_scaled() -> ApiError {
 }
 
 fn check_fit(table: &TableRecord, is_strong: bool) -> Result<(), ApiError> {
-    if is_strong && table.expiry_asked().is_some() {
+    if is_strong && table.requested_ttl().is_some() {
         Err(ApiError::not_in_strong_mode("Time to live settings"))
     } else if is_strong && !table.local_indexes.is_empty() {
         Err(ApiError::not_in_strong_mode("Local secondary indexes"))

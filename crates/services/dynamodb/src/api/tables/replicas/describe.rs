@@ -6,7 +6,7 @@ use quorate_base::Arn;
 use quorate_dynamo_global::{Member, MemberState};
 
 use crate::api::context::Context;
-use crate::api::shown::present;
+use crate::api::response::present;
 use crate::api::tables::describe::class_name;
 use crate::model::{Overrides, Reads, TableRecord, TableStatus};
 

@@ -7,7 +7,7 @@ use crate::api::clusters::backup::Backups;
 use crate::api::clusters::cluster;
 use crate::api::clusters::cluster::create::insert;
 use crate::api::clusters::restore::settings;
-use crate::api::{Context, RdsError, Reply, Result, invalid, moment, refused};
+use crate::api::{Context, RdsError, Reply, Result, invalid, refused, restore_time};
 use crate::clusters::model::{
     Cluster, ClusterBackup, ClusterRestore, ClusterSettings, ClusterStatus, RestoreSource, Volume,
 };
@@ -169,7 +169,7 @@ fn point(context: &Context<'_>) -> Result<Option<UnixMillis>> {
     if params.text("RestoreType") == Some(COPY_ON_WRITE) && params.text("RestoreToTime").is_some() {
         return refused("RestoreToTime cannot be specified when RestoreType is copy-on-write.");
     }
-    moment::asked(params, "RestoreToTime")
+    restore_time::asked(params, "RestoreToTime")
 }
 
 async fn source(context: &Context<'_>) -> Result<Stored<Cluster>> {

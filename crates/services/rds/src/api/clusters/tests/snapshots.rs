@@ -377,18 +377,18 @@ async fn a_moment_within_the_backups_is_restored_and_others_are_refused() {
     let latest = with_backups(&world).await;
     let earliest = UnixMillis(latest.0 - 3_600_000);
     let shown = world.ok("Action=DescribeDBClusters").await;
-    for (name, moment) in [
+    for (name, restore_time) in [
         ("EarliestRestorableTime", earliest),
         ("LatestRestorableTime", latest),
     ] {
         let told = shown.text(&format!("DBClusters/DBCluster/{name}"));
-        assert_eq!(told, Some(moment.to_iso8601().as_str()), "{name}");
+        assert_eq!(told, Some(restore_time.to_iso8601().as_str()), "{name}");
     }
-    let at = |moment: u64, id: &str| {
-        let moment = UnixMillis(moment);
+    let at = |restore_time: u64, id: &str| {
+        let restore_time = UnixMillis(restore_time);
         format!(
             "Action=RestoreDBClusterToPointInTime&SourceDBClusterIdentifier=one\
-             &DBClusterIdentifier={id}&RestoreToTime={moment}"
+             &DBClusterIdentifier={id}&RestoreToTime={restore_time}"
         )
     };
     world.ok(&at(latest.0 - 60_000, "two")).await;
@@ -409,11 +409,11 @@ async fn a_moment_within_the_backups_is_restored_and_others_are_refused() {
         ("rds:one-2026-01-01-04-00", 1, 2)
     );
     assert_eq!(to, UnixMillis(latest.0 - 60_000));
-    for (moment, words) in [
+    for (restore_time, words) in [
         (earliest.0 - 1, format!("to a time earlier than {earliest}")),
         (latest.0 + 1, format!("to a time later than {latest}")),
     ] {
-        let (status, code, message) = world.refused(&at(moment, "three")).await;
+        let (status, code, message) = world.refused(&at(restore_time, "three")).await;
         assert_eq!((status, code.as_str()), (400, "InvalidParameterValue"));
         assert!(message.contains(&words), "{message}");
     }
