@@ -10,6 +10,8 @@ PYTEST_ARGS :=
 # The program that goes into packages: that of the profile dist, unless QUORATE_BIN names another.
 PACKED = $(or $(QUORATE_BIN),$(TARGET)/dist/quorate)
 PACKAGES := $(TARGET)/packages
+# The processors that `make release` builds for.
+PROCESSORS := x86_64 aarch64
 # How long `make unit` lets each fuzzer go on.
 QUORATE_FUZZ_SECONDS ?= 10
 export QUORATE_FUZZ_SECONDS
@@ -20,7 +22,7 @@ CHECKS = $(UNDER_TEST) PYTHONPATH=tests scripts/in-memory $(PYTHON) -m checks $(
 # Clippy's driver compiles as the compiler does and lints meanwhile, so that nothing is read a second time for its lints.
 LINTED = RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings
 
-.PHONY: help up build packed deb archive image clean test share test-all costs quick lint unit integration released \
+.PHONY: help up build packed deb archive image wheel release clean test share test-all costs quick lint unit integration released \
 	models previous landing build-tests always rotating staged-share install applications installed roots engine-roots prefixes \
 	kernel clippy tidy tidy-rust tidy-scripts tidy-models
 
@@ -49,6 +51,12 @@ archive: packed ## The archive for other Linuxes and its debug symbols, in targe
 
 image: packed ## The container image, from the Debian package, with buildah, podman or docker.
 	@package=$$(scripts/deb $(PACKED) $(PACKAGES)) && scripts/image "$$package"
+
+wheel: packed ## The Python wheel with the program and a pytest fixture, in target/packages.
+	@scripts/wheel $(PACKED) $(PACKAGES)
+
+release: ## All four from the tag that is checked out, with checksums and licences, in target/releases (PROCESSORS=x86_64).
+	@scripts/release $(TARGET) $(PROCESSORS)
 
 clean: ## Remove what was built. Regions' data is not touched.
 	cargo clean
@@ -148,12 +156,13 @@ engine-roots:
 	@scripts/engine-root $(TARGET)/engine-roots/sid-postgres sid postgresql-18
 	@scripts/engine-prefix $(TARGET)/engine-roots/mysql-8.4 mysql-server=8.4 mysql-client=8.4
 
-# Engines, extensions and a Kubernetes that only rotating tests run.
+# Engines, extensions, a Kubernetes and a linter that only rotating tests run.
 prefixes: engine-roots
 	@scripts/engine-prefix $(TARGET)/engine-roots/mysql-8.0 mysql-server=8.0 mysql-client=8.0
 	@scripts/engine-prefix $(TARGET)/engine-roots/valkey-9.1 valkey-server=9.1
 	@scripts/engine-prefix $(TARGET)/engine-roots/redis-8.8 redis-server=8.8
 	@scripts/engine-prefix $(TARGET)/engine-roots/kubernetes kubernetes=1.34 etcd
+	@scripts/engine-prefix $(TARGET)/engine-roots/actionlint actionlint
 	@scripts/engine-root $(TARGET)/engine-roots/extensions-18 sid \
 		$$(printf 'postgresql-18-%s,' cron hypopg partman pgaudit pgvector repack)postgresql-18
 
@@ -178,8 +187,8 @@ tidy-rust: landing
 tidy-scripts: $(VENV)/ready $(CONSOLE)/node_modules/ready
 	$(VENV)/bin/ruff check --quiet
 	$(VENV)/bin/ruff format --check --quiet
-	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy examples/*.py examples/testing bench/backups bench/disasters.py bench/testing.py
-	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy tests/checks scripts/template_facts.py crates/services/cloudformation/src/sam.py
+	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy examples/*.py examples/testing packaging/python bench/backups bench/disasters.py bench/testing.py
+	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy tests/checks scripts/*.py crates/services/cloudformation/src/sam.py
 	MYPYPATH=tests $(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude harness bench/blue_green.py bench/global_database.py bench/insights.py bench/proxy.py bench/serverless.py bench/security.py bench/instructions.py
 	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy --follow-imports silent --untyped-calls-exclude slow_disk bench/at_work
 	npm --prefix $(CONSOLE) run --silent check

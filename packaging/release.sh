@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2034 # the scripts that read this file use its variables
-# The start of each script that takes `BINARY FOLDER`: the version, the date of the files, and a folder to work in.
+# The start of each script that takes `BINARY FOLDER`: the processor, the version, the date of the files, and a folder to work in.
 umask 022
 
 [ $# = 2 ] || {
@@ -10,6 +10,18 @@ binary=$(realpath -e "$1")
 mkdir -p "$2"
 dist=$(realpath "$2")
 source=$(realpath "$(dirname "$0")/..")
+
+case $(LC_ALL=C readelf --file-header "$binary") in
+*X86-64*) processor=x86_64 architecture=amd64 ;;
+*AArch64*) processor=aarch64 architecture=arm64 ;;
+*) processor=$(uname -m) architecture= ;;
+esac
+export OBJCOPY=objcopy
+if [ "$processor" != "$(uname -m)" ]; then
+    # The program prints its own manual, so QEMU runs it, with the cross compiler's libraries.
+    export OBJCOPY="$processor-linux-gnu-objcopy" QEMU_LD_PREFIX="/usr/$processor-linux-gnu"
+fi
+
 version=$("$binary" --version)
 version=${version#quorate }
 

@@ -4,6 +4,7 @@ from pathlib import PurePath
 
 # A folder's name, and words in the names of its test files. Any other crate is matched by its own name.
 WORDS = {
+    ".github": ("test_release.py",),
     "archive": ("archive_checks", "disaster_restore", "snapshots"),
     "autoscaling": ("auto_scaling",),
     "backup": ("backup", "point_in_time", "restores", "snapshots"),
@@ -33,7 +34,7 @@ WORDS = {
     "mysql": ("equal_copies", "external_source", "mariadb", "mysql"),
     "neighbours": ("across_regions", "region_links"),
     "oracle": ("prove",),
-    "packaging": ("test_archive.py", "test_image", "kubernetes", "package"),
+    "packaging": ("test_archive.py", "test_image", "kubernetes", "package", "wheel"),
     "policy": ("access", "kms_rights", "permissions"),
     "postgres": ("equal_copies", "extensions", "logical_slots", "major_upgrades", "multi_az", "postgres"),
     "proxies": ("proxy",),
