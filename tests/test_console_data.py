@@ -183,7 +183,7 @@ def test_a_read_only_key_sees_no_button_that_changes_anything(browser, region):
             "Change": "Tags",
             "Performance": "hottest",
             "Items": "View",
-            "Picture": "shared",
+            "Topology": "shared",
         }.items():
             go(page, name)
             expect(page.get_by_role("main")).to_contain_text(text)

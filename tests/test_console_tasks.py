@@ -28,7 +28,7 @@ from harness.switchovers import add_secondary, deployment_in, settled, wait_prim
 from harness.terraform import terraform_in
 
 LAPTOP = {"viewport": {"width": 1280, "height": 800}, "timezone_id": "Asia/Seoul"}
-NOW = "Now, not in the next maintenance window"
+NOW = "Apply immediately"
 KINDS = [
     "RDS: DB instance",
     "RDS: Multi-AZ DB cluster",
@@ -119,10 +119,10 @@ def test_a_multi_az_postgres_is_created_and_a_dropped_table_comes_back(page, reg
     until(lambda: rds.describe("orders")["LatestRestorableTime"] > moment, 120, "the table is archived")
     ask("drop table kept")
     go(page, "Backups")
-    expect(panel(page, "Restorable moments").get_by_role("img")).to_be_visible()
-    expect(panel(page, "Restorable moments")).to_contain_text("Last trial restore")
+    expect(panel(page, "Restore window").get_by_role("img")).to_be_visible()
+    expect(panel(page, "Restore window")).to_contain_text("Last trial restore")
     local = f"{moment + timedelta(hours=9):%FT%T}".removesuffix(":00")
-    task(page, "Restore: orders", {"Moment, in Asia/Seoul": local})
+    task(page, "Restore: orders", {"Restore time (Asia/Seoul)": local})
     expect(page.get_by_role("heading", name="orders-restored")).to_be_visible()
     assert rds.wait_available("orders-restored")["MultiAZ"]
     go(page, "Connect")
@@ -142,7 +142,7 @@ def test_an_instance_is_changed_and_watched(page, region, engine):
         page,
         "RDS: DB instance",
         name,
-        {"Engine": engine, "Multi-AZ: a standby in another zone": False, "Days to keep backups": 0},
+        {"Engine": engine, "Multi-AZ: a standby in another zone": False, "Backup retention period in days": 0},
     )
     rds.wait_available(name)
     password = login(page, region)
@@ -258,7 +258,7 @@ def test_a_table_and_a_cache_come_back_from_their_snapshots(page, region):
     go(page, "notes", "Backups")
     task(page, "Set retention: notes")
     press(page, "Set retention: notes")
-    assert "does not match" in submit(page, {"Days to keep backups": 1, "Type notes to confirm": "yes"})
+    assert "does not match" in submit(page, {"Backup retention period in days": 1, "Type notes to confirm": "yes"})
     page.keyboard.press("Escape")
     kept = tables.describe_continuous_backups(TableName="notes")["ContinuousBackupsDescription"]
     assert kept["PointInTimeRecoveryDescription"]["RecoveryPeriodInDays"] == 35
@@ -281,7 +281,7 @@ def test_a_table_and_a_cache_come_back_from_their_snapshots(page, region):
 
 def test_a_colleague_signs_in_with_a_read_only_key(page, browser, region):
     make_table(dynamodb(region), "shared")
-    go(page, "Administer", "Nodes and zones")
+    go(page, "Administration", "Nodes and zones")
     expect(page.get_by_role("row").filter(has_text="running")).to_have_count(3)
     go(page, "Engines")
     expect(page.get_by_role("table")).to_contain_text("memcached")
@@ -403,16 +403,16 @@ def test_a_proxy_shows_its_target_and_is_changed_and_deleted(page, region, rds):
     rds.ask_create("behind")
     proxy = Proxy("pooler", Database(region, rds.wait_available("behind"))).wait_available()
     expect(page.get_by_role("row").filter(has_text="pooler")).to_contain_text("RDS: DB proxy")
-    go(page, "Picture")
+    go(page, "Topology")
     expect(page.get_by_role("main")).to_contain_text("behind")
     go(page, "Resources", "pooler")
     expect(panel(page, "Targets").get_by_role("row", name="behind Writer AVAILABLE")).to_be_visible()
     expect(panel(page, "Connect")).to_contain_text(proxy.described["Endpoint"])
     expect(panel(page, "Settings").get_by_text(proxy.secret, exact=True)).to_be_visible()
     go(page, "Monitoring")
-    expect(panel(page, "Clients of each gateway")).to_be_visible()
+    expect(panel(page, "Client connections per gateway")).to_be_visible()
     go(page, "Change")
-    task(page, "Change the pool: pooler", {"Seconds to wait for a connection": "7"})
+    task(page, "Change the pool: pooler", {"Connection borrow timeout in seconds": "7"})
     (group,) = rds.api.describe_db_proxy_target_groups(DBProxyName="pooler")["TargetGroups"]
     assert group["ConnectionPoolConfig"]["ConnectionBorrowTimeout"] == 7
     delete(page, "pooler")

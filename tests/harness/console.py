@@ -15,7 +15,9 @@ def press(within, name):
 
 def go(page, *links):
     for name in links:
-        within = page.get_by_role("banner" if name in ("Resources", "Administer", "Snapshots", "Picture") else "main")
+        within = page.get_by_role(
+            "banner" if name in ("Resources", "Administration", "Snapshots", "Topology") else "main"
+        )
         within.get_by_role("link", name=name, exact=True).first.click()
 
 

@@ -25,10 +25,10 @@ import { t } from "./words.js";
 const MASTER = {
   MasterUsername: { label: t("Master user"), value: "app" },
   MasterUserPassword: { label: t("Password"), type: "password", empty: t("Empty: RDS manages it as a secret") },
-  BackupRetentionPeriod: { label: t("Days to keep backups"), value: 7 },
-  StorageEncrypted: { label: t("Encrypt stored data"), value: false },
+  BackupRetentionPeriod: { label: t("Backup retention period in days"), value: 7 },
+  StorageEncrypted: { label: t("Encryption at rest"), value: false },
 };
-const DATABASE = { label: t("First database"), value: "app", empty: "" };
+const DATABASE = { label: t("Initial database name"), value: "app", empty: "" };
 const KEY_TYPES = () => ({ S: t("String"), N: t("Number"), B: t("Binary") });
 
 /** @type {(values: Values) => Values} */
@@ -111,7 +111,7 @@ const FORMS = {
       ...engineFields(region, cacheVersions, ["redis", "valkey"]),
       CacheNodeType: nodeTypeField("cache.t3.micro"),
       NumNodeGroups: { label: t("Shards"), value: 1 },
-      ReplicasPerNodeGroup: { label: t("Replicas of each shard"), value: 2 },
+      ReplicasPerNodeGroup: { label: t("Replicas per shard"), value: 2 },
       TransitEncryptionEnabled: { label: t("Require TLS"), value: false },
     },
     calls: (values) => {

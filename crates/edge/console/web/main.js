@@ -32,14 +32,14 @@ const CREATING = [
 
 /** @type {Record<string, {title: string, draw: (path: string[]) => import("./dom.js").Child, load?: () => Promise<void>}>} */
 const VIEWS = {
-  picture: { title: t("Picture"), draw: pictureView },
+  picture: { title: t("Topology"), draw: pictureView },
   resources: { title: t("Resources"), draw: resourcesView },
   snapshots: { title: t("Snapshots"), draw: snapshotsView },
   alarms: { title: t("Alarms"), draw: alarmsView },
   events: { title: t("Events"), draw: eventsView },
   logs: { title: t("Logs"), draw: logsView, load: loadLogs },
   metrics: { title: t("Metrics"), draw: metricsView, load: loadMetrics },
-  admin: { title: t("Administer"), draw: adminView },
+  admin: { title: t("Administration"), draw: adminView },
 };
 
 /** Why this browser may see nothing. */
@@ -137,8 +137,7 @@ async function follow() {
         document.querySelectorAll("dialog").forEach((dialog) => dialog.close());
         return redraw();
       }
-      offline =
-        error instanceof Refusal ? error.message : t("The connection to the gateway broke. The page tries again.");
+      offline = error instanceof Refusal ? error.message : t("The connection to the gateway was lost. Reconnecting…");
       redraw();
     }
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_MS));

@@ -89,7 +89,7 @@ export const zoneField = (region) => ({
 export const nameField = (value) => ({ label: t("Name"), value });
 
 /** @type {Record<string, Field>} */
-export const WHEN = { ApplyImmediately: { label: t("Now, not in the next maintenance window"), value: true } };
+export const WHEN = { ApplyImmediately: { label: t("Apply immediately"), value: true } };
 
 /** @type {(name: string, member: string, days: number, calls: Task["calls"]) => Task} Fewer days than these destroy backups. */
 export const retentionTask = (name, member, days, calls) => ({
@@ -97,14 +97,14 @@ export const retentionTask = (name, member, days, calls) => ({
   note: t("Older automated backups are deleted. With 0 days, all of them are."),
   destroys: name,
   unless: (values) => values[member] >= days,
-  fields: { [member]: { label: t("Days to keep backups"), value: days } },
+  fields: { [member]: { label: t("Backup retention period in days"), value: days } },
   calls,
 });
 
 /** @type {(of: any) => Record<string, Field>} */
 export const capacityFields = ({ MinCapacity = 0, MaxCapacity = 4 }) => ({
-  MinCapacity: { label: t("Least capacity in ACUs; 0 lets it pause"), value: Number(MinCapacity) },
-  MaxCapacity: { label: t("Most capacity in ACUs"), value: Number(MaxCapacity) },
+  MinCapacity: { label: t("Minimum capacity in ACUs; 0 lets it pause"), value: Number(MinCapacity) },
+  MaxCapacity: { label: t("Maximum capacity in ACUs"), value: Number(MaxCapacity) },
 });
 
 /** @type {(value: boolean) => Field} */

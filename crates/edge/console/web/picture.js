@@ -46,7 +46,7 @@ function region(view) {
       h(
         "p",
         { class: "problem" },
-        t("This region has no quorum, so the picture shows its last known state: {trouble}", { trouble }),
+        t("This region has no quorum, so the topology shows its last known state: {trouble}", { trouble }),
       ),
     h(
       "div",

@@ -28,7 +28,7 @@ function plots() {
     ["quorate_aurora_volume_log_bytes_total", t("Aurora's log, per second"), bytes],
     ["quorate_aurora_segments", t("Aurora's segments by health"), count],
     ["quorate_dynamodb_requests_total", t("DynamoDB requests per second"), count],
-    ["quorate_dynamodb_partition_lag_entries", t("Entries that DynamoDB's replicas lack"), count],
+    ["quorate_dynamodb_partition_lag_entries", t("DynamoDB replica lag, in log entries"), count],
     ["quorate_dynamodb_replication_latency_milliseconds", t("Latency of global tables"), ms],
     ["quorate_relay_connections_open", t("Relayed connections"), count],
     ["CPUUtilization", t("CPU use, in percent"), count],

@@ -73,7 +73,7 @@ async function carryOut(region, [first, ...rest]) {
   return carryOut(region, rest).catch(async (error) => {
     const stays = (/** @type {unknown} */ why) => {
       throw new Error(
-        `${sentence(error)} ${t("{action} was done, and could not be taken back.", { action: first.action })} ${sentence(why)}`,
+        `${sentence(error)} ${t("{action} succeeded, and could not be rolled back.", { action: first.action })} ${sentence(why)}`,
       );
     };
     await (first.undo ? send(region, first.undo).catch(stays) : stays(""));

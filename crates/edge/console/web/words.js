@@ -65,7 +65,7 @@ export function term(name) {
     sound: t("healthy"),
     filling: t("filling"),
     repairing: t("repairing"),
-    away: t("away"),
+    away: t("unreachable"),
   };
   return terms[name] ?? name;
 }

@@ -39,7 +39,7 @@ function cache(region, noun, key, it, node = it) {
     facts: [
       [t("Engine"), `${node.Engine} ${node.EngineVersion ?? it.FullEngineVersion ?? ""}`],
       [t("Node type"), it.CacheNodeType],
-      [t("Days to keep backups"), it.SnapshotRetentionLimit],
+      [t("Backup retention period in days"), it.SnapshotRetentionLimit],
       [t("Maintenance window (UTC)"), node.PreferredMaintenanceWindow],
     ],
     parameterGroup: group && {
@@ -112,7 +112,7 @@ export async function describeGroup(region, ReplicationGroupId) {
       {
         title: t("Set replicas"),
         note: t("Only connections to nodes that are removed end."),
-        fields: { NewReplicaCount: { label: t("Replicas of each shard"), value: replicas } },
+        fields: { NewReplicaCount: { label: t("Replicas per shard"), value: replicas } },
         calls: ({ NewReplicaCount }) => [
           act(`${NewReplicaCount > replicas ? "Increase" : "Decrease"}ReplicaCount`, {
             NewReplicaCount,
@@ -160,7 +160,7 @@ export async function describeCacheCluster(region, id) {
       ...(group ? [] : shared.changes),
       it.Engine === "memcached" && {
         title: t("Set nodes"),
-        note: t("Clients spread their keys anew, and miss some of them."),
+        note: t("Clients redistribute their keys, which causes some cache misses."),
         fields: { NumCacheNodes: { label: t("Nodes"), value: nodes.length }, ...WHEN },
         calls: (values) =>
           modify({
@@ -183,7 +183,7 @@ export async function describeServerless(region, ServerlessCacheName) {
   const [it] = (await send(region, caches("DescribeServerlessCaches", { ServerlessCacheName }))).ServerlessCaches;
   const { modify, shared } = cache(region, "ServerlessCache", "ServerlessCacheName", it);
   const { DataStorage, ECPUPerSecond } = it.CacheUsageLimits ?? {};
-  const [storage, rate] = [t("Most data in GB"), t("Most ECPUs per second")];
+  const [storage, rate] = [t("Maximum data storage in GB"), t("Maximum ECPUs per second")];
   /** @type {Task} */
   const limit = {
     title: t("Set limits"),

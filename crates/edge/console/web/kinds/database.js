@@ -103,7 +103,7 @@ export function database(region, noun, it) {
       [t("Instance class"), it[classMember]],
       [t("Storage in GiB"), !it.Engine.startsWith("aurora") && it.AllocatedStorage],
       ["Multi-AZ", yesOrNo(it.MultiAZ)],
-      [t("Days to keep backups"), it.BackupRetentionPeriod],
+      [t("Backup retention period in days"), it.BackupRetentionPeriod],
       [t("Deletion protection"), yesOrNo(it.DeletionProtection)],
       [t("Maintenance window (UTC)"), it.PreferredMaintenanceWindow],
     ],

@@ -35,15 +35,15 @@ export async function describeDeployment(region, id) {
     changes: [
       !isSwitched && {
         title: t("Switch over"),
-        note: t("The green side takes over names and endpoints. Direct connections end, and no write is lost."),
-        fields: { SwitchoverTimeout: { label: t("Seconds until it is canceled"), value: 300 } },
+        note: t("The green environment takes over names and endpoints. Direct connections end, and no write is lost."),
+        fields: { SwitchoverTimeout: { label: t("Switchover timeout in seconds"), value: 300 } },
         calls: (values) => [rds("SwitchoverBlueGreenDeployment", { ...own, ...values })],
       },
     ],
     remove: {
       title: t("Delete"),
       note: t("Replication ends. The databases stay, unless you delete them too."),
-      fields: { DeleteTarget: { label: t("Delete the green side too"), value: false, when: () => !isSwitched } },
+      fields: { DeleteTarget: { label: t("Delete the green environment too"), value: false, when: () => !isSwitched } },
       destroys: it.BlueGreenDeploymentName,
       calls: ({ DeleteTarget }) => [rds("DeleteBlueGreenDeployment", { ...own, DeleteTarget })],
     },

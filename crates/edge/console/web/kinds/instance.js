@@ -63,7 +63,7 @@ export async function describeInstance(region, DBInstanceIdentifier) {
       },
       Boolean(source) && {
         title: t("Promote"),
-        note: t("It stops following its source for good, and takes writes."),
+        note: t("It stops replicating from its source permanently, and accepts writes."),
         calls: () => [rds("PromoteReadReplica", { DBInstanceIdentifier })],
       },
       {

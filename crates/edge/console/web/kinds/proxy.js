@@ -36,7 +36,7 @@ export async function describeProxy(region, DBProxyName) {
   const labels = {
     MaxConnectionsPercent: t("Connections, in percent of the database's limit"),
     MaxIdleConnectionsPercent: t("Idle connections, in percent of that limit"),
-    ConnectionBorrowTimeout: t("Seconds to wait for a connection"),
+    ConnectionBorrowTimeout: t("Connection borrow timeout in seconds"),
   };
   const settings = Object.entries(labels);
   return {

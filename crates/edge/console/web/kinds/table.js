@@ -56,8 +56,8 @@ export async function describeTable(region, TableName) {
             value: mode,
             choices: () => ({ PAY_PER_REQUEST: t("On demand"), PROVISIONED: t("Provisioned") }),
           },
-          ReadCapacityUnits: { label: t("Read units"), value: units.ReadCapacityUnits || 100, when },
-          WriteCapacityUnits: { label: t("Write units"), value: units.WriteCapacityUnits || 100, when },
+          ReadCapacityUnits: { label: t("Read capacity units"), value: units.ReadCapacityUnits || 100, when },
+          WriteCapacityUnits: { label: t("Write capacity units"), value: units.WriteCapacityUnits || 100, when },
         },
         calls: ({ BillingMode, ...ProvisionedThroughput }) => {
           if (!when({ BillingMode })) return update({ BillingMode });

@@ -53,7 +53,7 @@ function timeLine(stretches, snapshots) {
     h("line", { x1: x(from), x2: x(to), y1: 12, y2: 12, class: name });
   return h(
     "svg",
-    { "class": "plot time-line", "viewBox": `0 0 ${WIDTH} 40`, "role": "img", "aria-label": t("Restorable moments") },
+    { "class": "plot time-line", "viewBox": `0 0 ${WIDTH} 40`, "role": "img", "aria-label": t("Restore window") },
     bar([first, now()]),
     stretches.map((stretch) => bar(stretch, "restorable")),
     snapshots
@@ -76,9 +76,9 @@ export function backupsTab({ id, arn, engine, backups }, region, kind) {
     if (!restore || stretches.length === 0)
       return [
         failures,
-        hint(t("No moment can be restored yet. That needs a retention above 0 days, and a first backup.")),
+        hint(t("There is no restorable time yet. That needs a retention period above 0 days, and a first backup.")),
       ];
-    const label = t("Moment, in {zone}", { zone: Intl.DateTimeFormat().resolvedOptions().timeZone });
+    const label = t("Restore time ({zone})", { zone: Intl.DateTimeFormat().resolvedOptions().timeZone });
     const at = { label, type: "datetime-local", value: dateTime(stretches[stretches.length - 1][1]) };
     const verdict = own[0].failure
       ? t("failed")
@@ -112,7 +112,7 @@ export function backupsTab({ id, arn, engine, backups }, region, kind) {
     () => Promise.all([call("backups", [region, id]), SNAPSHOTS[kind](region, id)]),
     ([rows, snapshots]) => [
       h("p", { class: "row" }, taskButton(region, snapshot, id), taskButton(region, schedule, id)),
-      restore && panel(t("Restorable moments"), moments(rows, snapshots)),
+      restore && panel(t("Restore window"), moments(rows, snapshots)),
       panel(t("Snapshots"), snapshotList(region, snapshots)),
     ],
   );

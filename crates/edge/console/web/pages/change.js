@@ -12,7 +12,7 @@ import { t } from "../words.js";
 /** @type {Record<string, string>} */
 const LABELS = {
   AllocatedStorage: t("Storage in GiB"),
-  BackupRetentionPeriod: t("Days to keep backups"),
+  BackupRetentionPeriod: t("Backup retention period in days"),
   CacheNodeType: t("Node type"),
   DBInstanceClass: t("Instance class"),
   EngineVersion: t("Version"),
@@ -31,7 +31,7 @@ export function pendingPanel({ described, parameterGroup }) {
       t("Pending"),
       pending.length > 0 && [
         facts(pending),
-        hint(t("The next maintenance window applies these. So does any change that is made now.")),
+        hint(t("The next maintenance window applies these. So does any change that is applied immediately.")),
       ],
       waitsForReboot && h("p", {}, t("Changed parameters wait for a reboot.")),
     )

@@ -82,7 +82,7 @@ export function connectTab(subject, region, kind) {
     return panel(
       t("Connect"),
       facts([[t("Endpoint"), location.origin], certificate]),
-      hint(t("Clients need an access key. Create one under Administer.")),
+      hint(t("Clients need an access key. Create one under Administration.")),
       snippet(
         t("aws command"),
         line("aws", "dynamodb", "scan", `--table-name=${id}`, "--region", region, "--endpoint-url", location.origin),
@@ -100,7 +100,7 @@ export function connectTab(subject, region, kind) {
   return panel(
     t("Connect"),
     facts([
-      [nodes.length > 0 ? t("Endpoint for auto discovery") : t("Endpoint"), address(endpoint)],
+      [nodes.length > 0 ? t("Configuration endpoint") : t("Endpoint"), address(endpoint)],
       ...nodes.map((node) => [t("Node"), address(node)]),
       [t("Reader endpoint"), address(readerEndpoint)],
       [t("Master user"), login?.user],

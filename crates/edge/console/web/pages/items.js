@@ -97,7 +97,7 @@ function results(region, described, read) {
     ),
     items.length > 0
       ? itemTable(region, described, items)
-      : hint(next ? t("None so far. The next page searches on.") : t("There are none.")),
+      : hint(next ? t("No matches so far. The next page continues the search.") : t("There are none.")),
   ];
   const start = starts.at(-1);
   return loaded(`items ${id} ${select} ${JSON.stringify(start)}`, () => read(start, PAGE_ITEMS), draw, Infinity);

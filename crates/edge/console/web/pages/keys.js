@@ -50,7 +50,7 @@ function showKey(_, { AccessKey: { AccessKeyId, SecretAccessKey } }) {
 /** @type {Task} */
 const NEW_USER = {
   title: t("Create a user with a key"),
-  fields: { UserName: nameField(), rights: { label: t("Rights"), choices: () => RIGHTS } },
+  fields: { UserName: nameField(), rights: { label: t("Permissions"), choices: () => RIGHTS } },
   calls: ({ UserName, rights }) => {
     const attached = { UserName, PolicyArn: MANAGED + rights };
     return [
@@ -129,7 +129,7 @@ function userPage(region, UserName) {
       taskButton(region, { title: t("New access key"), calls: () => [act("CreateAccessKey")], done: showKey }),
     ),
     panel(
-      t("Rights"),
+      t("Permissions"),
       facts(groups.map(({ GroupName }) => [t("Group"), GroupName])),
       listing(
         [t("Policy"), ""],

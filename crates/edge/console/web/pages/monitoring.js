@@ -37,10 +37,10 @@ const METRICS = {
   proxy: [
     "AWS/RDS",
     [
-      ["ClientConnections", t("Clients of each gateway")],
-      ["DatabaseConnections", t("Database connections of each gateway")],
-      ["DatabaseConnectionsCurrentlySessionPinned", t("Pinned connections of each gateway")],
-      ["DatabaseConnectionsBorrowLatency", t("Wait for a connection, in microseconds")],
+      ["ClientConnections", t("Client connections per gateway")],
+      ["DatabaseConnections", t("Database connections per gateway")],
+      ["DatabaseConnectionsCurrentlySessionPinned", t("Pinned connections per gateway")],
+      ["DatabaseConnectionsBorrowLatency", t("Connection borrow latency, in microseconds")],
     ],
   ],
   elasticache: [
@@ -60,8 +60,8 @@ const METRICS = {
   dynamodb: [
     "AWS/DynamoDB",
     [
-      ["ConsumedReadCapacityUnits", t("Read units"), count, "Sum"],
-      ["ConsumedWriteCapacityUnits", t("Write units"), count, "Sum"],
+      ["ConsumedReadCapacityUnits", t("Read capacity units"), count, "Sum"],
+      ["ConsumedWriteCapacityUnits", t("Write capacity units"), count, "Sum"],
       ["ReadThrottleEvents", t("Throttled reads per second"), count, "Sum"],
       ["WriteThrottleEvents", t("Throttled writes per second"), count, "Sum"],
     ],
@@ -147,7 +147,7 @@ export function monitoringTab({ id, arn, service, dimension }, region, kind) {
         choices: () => ({ GreaterThanThreshold: ">", LessThanThreshold: "<" }),
       },
       Threshold: { label: t("Threshold"), value: 80 },
-      EvaluationPeriods: { label: t("Minutes in a row"), value: 3 },
+      EvaluationPeriods: { label: t("Evaluation periods, in minutes"), value: 3 },
     },
     calls: (values) => [cloudWatch("PutMetricAlarm", { ...values, Namespace, Dimensions, Period: 60 })],
   };

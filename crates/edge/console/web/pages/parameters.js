@@ -71,7 +71,7 @@ export function parametersTab(subject, region) {
           ? t("cannot be changed")
           : one.ApplyType === "static" || one.ChangeType === "requires-reboot"
             ? t("at a reboot")
-            : t("at once"),
+            : t("immediately"),
         one.IsModifiable === "true" &&
           taskButton(region, edit(one, described[`${group}s`][0][familyKey]), one.ParameterName),
       ]);

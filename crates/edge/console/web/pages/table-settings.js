@@ -157,7 +157,7 @@ export function tablePanels({ id, arn, described, backups }, region) {
   const recovery = (/** @type {any} */ { ContinuousBackupsDescription: { PointInTimeRecoveryDescription: it } }) =>
     facts([
       [t("Status"), it.PointInTimeRecoveryStatus],
-      [t("Days to keep backups"), it.RecoveryPeriodInDays],
+      [t("Backup retention period in days"), it.RecoveryPeriodInDays],
       [
         t("Restorable"),
         it.LatestRestorableDateTime &&
