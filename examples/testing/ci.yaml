@@ -14,6 +14,8 @@ jobs:
           - 4566:4566
           - 15432-15463:15432-15463
     env:
+      # With this variable alone, version 1 of the aws command line sends RDS calls for us-east-1 to AWS.
+      # So write: aws --endpoint-url "$AWS_ENDPOINT_URL" rds ...
       AWS_ENDPOINT_URL: http://127.0.0.1:4566
       AWS_ACCESS_KEY_ID: test
       AWS_SECRET_ACCESS_KEY: test

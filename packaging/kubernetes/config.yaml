@@ -15,7 +15,7 @@ data:
     #bucket = "backups"
   # Each gateway adds its own host's address to this.
   gateway.toml: |
-    # Gateways run without the rights that direct connections need.
+    # Gateways run without the privileges that direct connections need.
     direct_connections = false
     # The API reports this host for every endpoint, whichever gateway answers.
     endpoint_host = "databases.quorate.svc"
