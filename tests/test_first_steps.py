@@ -5,10 +5,11 @@ import os
 import shlex
 import socket
 import subprocess
+from pathlib import Path
 
 import pytest
 
-from harness import faults
+from harness import faults, processes
 from harness.aws import client
 from harness.clocks import clock_ahead
 from harness.database import Database
@@ -113,6 +114,22 @@ def test_a_second_start_leaves_the_example_as_the_user_changed_it(region):
     assert "Quorate runs us-east-1" in region.run("greet", "--wait", 50).stdout
     assert items.scan(TableName="example-orders", ConsistentRead=True)["Count"] == 3
     assert "AlreadyExists" not in region.log.read_text()
+
+
+def test_processes_have_their_own_names_in_top(region):
+    def names():
+        return {Path(f"/proc/{pid}/comm").read_text().strip() for pid in processes.of_folder(region.data)}
+
+    ours = {"quorate", "quorate-node", "quorate-guard"}
+    if os.access("/dev/fuse", os.R_OK | os.W_OK):
+        ours.add("quorate-mount")
+    until(lambda: names() & {*ours, "exe"} == ours, 60, "each process has its name", quiet=(OSError,))
+
+
+def test_parameters_is_another_name_for_members():
+    listed = quorate("parameters", "CreateDBInstance").stdout
+    assert "MultiAZ" in listed
+    assert listed == quorate("members", "CreateDBInstance").stdout
 
 
 @needs_root

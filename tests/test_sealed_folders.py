@@ -101,7 +101,7 @@ def test_a_host_that_cannot_seal_says_so_or_refuses(on_disk):
     assert [one["level"] for one in findings if "tune2fs -O encrypt" in one["found"]] == ["warning"] * 3
 
     region.stop()
-    region.config.write_text(f"{region.config.read_text()}require_sealed_storage = true\n")
+    region.config.write_text(f"{region.config.read_text()}require_encrypted_storage = true\n")
     region.start()
     region.run("wait", "--timeout", 120, within=140)
     for events in (rds.events("open"), caches.events("cache"), clusters.events("cluster")):

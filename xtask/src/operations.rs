@@ -12,7 +12,7 @@ const PAGE: &str = "docs/reference/operations.md";
 const WIDTH: usize = 120;
 const HEAD: &str = "# API operations
 
-What each API offers. All else is refused by name. `cargo xtask operations` writes this page.
+What each API offers. All else is refused. `cargo xtask operations` writes this page.
 `CreateGlobalTable` only answers that [its version of global tables](global-tables.md) is not offered.
 ";
 

@@ -188,7 +188,7 @@ async fn plan_all(
     }
     if !damage.is_empty() {
         bail!(
-            "the archive is not whole:\n{}With --despite-damage these fail, and the rest comes back",
+            "the archive is incomplete or damaged:\n{}With --despite-damage these fail, and the rest comes back",
             damage.concat()
         );
     }

@@ -41,7 +41,7 @@ pub(crate) async fn wait(args: WaitArgs) -> anyhow::Result<()> {
         } else if began.elapsed() >= Duration::from_secs(args.timeout) {
             let lacks = lacks.join("\n  ");
             bail!(
-                "the region is not whole after {} s:\n  {lacks}",
+                "the region is not fully redundant after {} s:\n  {lacks}",
                 args.timeout
             );
         } else {

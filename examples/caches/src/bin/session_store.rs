@@ -1,4 +1,4 @@
-//! A session store: sessions are written with an expiry on the primary endpoint, and stay through a failover.
+//! A session store: sessions are written with a TTL on the primary endpoint, and stay through a failover.
 //!
 //! ```text
 //! session_store HOST:PORT SESSIONS

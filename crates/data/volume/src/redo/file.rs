@@ -307,7 +307,7 @@ impl<R: Read> RedoReader<R> {
                 let lsn = Lsn(u64::from_le_bytes(self.take()?));
                 let at = UnixMillis(u64::from_le_bytes(self.take()?));
                 if lsn != self.last || self.time_mark.is_some_and(|before| before.at > at) {
-                    return Err(RedoError::Damaged("a moment is not where it belongs"));
+                    return Err(RedoError::Damaged("a time mark is out of order"));
                 }
                 let time_mark = TimeMark { lsn, at };
                 self.time_mark = Some(time_mark);

@@ -131,7 +131,7 @@ impl FrontDoor {
                         tokio::select! {
                             () = serve(hall, &tls, stream, peer, Arc::clone(&seat), shutdown) => {}
                             () = seat.is_needed() => {
-                                tracing::debug!(%peer, "an idle connection makes room for another");
+                                tracing::debug!(%peer, "an idle connection is closed to admit another");
                             }
                         }
                     });

@@ -1,0 +1,6 @@
+# Labels of the console by which the releases' tests find their way, with today's words for them.
+s/"Picture"/"Topology"/
+s/"Administer"/"Administration"/
+s/Restorable moments/Restore window/
+s|Moment, in Asia/Seoul|Restore time (Asia/Seoul)|
+s/Days to keep backups/Backup retention period in days/
