@@ -153,7 +153,7 @@ fn shape<'m>(model: &'m Value, reference: &Value) -> &'m Value {
     &model["shapes"][reference["shape"].as_str().unwrap_or_default()]
 }
 
-/// Structures stay JSON: the services read them into the types that they store.
+/// The Rust type of a request parameter. Structures stay JSON: the services read them into the types that they store.
 fn rust_type(model: &Value, member: &str, reference: &Value) -> &'static str {
     let own = shape(model, reference);
     let holds_texts = |part: &str| shape(model, &own[part])["type"] == "string";

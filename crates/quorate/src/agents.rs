@@ -42,7 +42,7 @@ pub(crate) struct Agents {
     caches: Arc<quorate_elasticache::agent::AgentHost>,
     insights: quorate_insights::InsightsRegion,
     threads: Threads,
-    /// Members of clusters wait for files on volumes, which may take for ever.
+    /// A separate thread pool for cluster members, whose file I/O on volumes may block indefinitely.
     member_threads: Threads,
 }
 

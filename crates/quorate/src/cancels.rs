@@ -36,7 +36,8 @@ impl NodeCancels {
             .get(region)
             .ok_or_else(|| anyhow::anyhow!("an unknown region"))?;
         let Some(stored) = primary_behind(catalog.view(), endpoint_id, target)? else {
-            // A reader, or a member of a cluster: what it acknowledges is in the volume, whoever cancels.
+            // The target is a reader or a cluster's member. A cancel cannot make it acknowledge an unreplicated commit, so
+            // forward it directly.
             return pass_on(target, &packet).await;
         };
         let node = stored

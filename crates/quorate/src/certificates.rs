@@ -10,7 +10,8 @@ use quorate_installation::reach::GatewayRegion;
 use quorate_installation::tls::CertificateFiles;
 use quorate_region::api_certificate;
 
-/// Files are compared by content: renewals replace links, keep times, and write the two files one after the other.
+/// The polling interval for the certificate's files. They are compared by content: renewals replace links, keep times, and write
+/// the two files one after the other.
 const READ_EVERY: Duration = Duration::from_secs(1);
 const RETRY_MIN: Duration = Duration::from_millis(50);
 const RETRY_MAX: Duration = Duration::from_secs(5);
@@ -74,7 +75,8 @@ pub(crate) async fn renew(
             }
             tokio::time::sleep((began.elapsed() / 10).clamp(RETRY_MIN, RETRY_MAX)).await;
         }
-        // Clients may trust the first region alone, and its certificate outlasts two periods.
+        // Wait a whole renewal period before another region signs: clients may trust only the first, whose certificate outlasts
+        // two periods.
         patience = every.max(PATIENCE);
         tokio::time::sleep(every).await;
     }

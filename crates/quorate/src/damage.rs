@@ -60,7 +60,7 @@ impl Store {
         }
     }
 
-    /// Its copies that were set aside in a node's folder.
+    /// Lists this store's damaged copies that were set aside in a node's folder.
     pub(crate) fn set_aside(self, node: &Path) -> std::io::Result<Vec<PathBuf>> {
         let prefix = format!("{}{SET_ASIDE}", self.name());
         let mut entries = std::fs::read_dir(node)?.collect::<Result<Vec<_>, _>>()?;
@@ -109,7 +109,8 @@ impl Store {
         Ok(true)
     }
 
-    /// The first damaged database, and its damage. On a thread of its own, which a node that stops does not wait for.
+    /// Scrubs the store, and returns the first damaged database with its damage. Runs on a detached thread, so that shutdown does
+    /// not wait.
     async fn scrub(self, node: &Path) -> Option<(PathBuf, String)> {
         let (databases, (found, finding)) = (self.databases(node), tokio::sync::oneshot::channel());
         std::thread::spawn(move || {

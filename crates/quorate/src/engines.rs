@@ -51,8 +51,8 @@ impl Found {
         }
     }
 
-    /// The entry by which it was added; none for the host's own. Its minor version may have moved on since: the packages of a
-    /// root are upgraded in place.
+    /// The entry by which this engine was added; none for one installed on the host. Its minor version may have moved on since:
+    /// the packages of a root are upgraded in place.
     pub(crate) fn entry<'a>(&self, added: &'a [AddedEngine]) -> Option<&'a AddedEngine> {
         let major = |version: &str| version_key(version).first().copied();
         let of_root =
@@ -113,7 +113,7 @@ impl HostEngines {
         Ok(HostEngines::new(config, account, store, known))
     }
 
-    /// A root, as this host runs it.
+    /// The engine root file system in `folder`, with this host's settings for running it.
     pub(crate) fn root(&self, folder: PathBuf) -> EngineRoot {
         EngineRoot::new(folder, self.account.clone(), GuardProgram::own())
     }
@@ -374,7 +374,7 @@ mod tests {
         assert_eq!(of("postgres", "15.1", Some("/srv/a")), "");
         assert_eq!(of("postgres", "17.5", Some("/srv/b")), "");
         assert_eq!(of("postgres", "17.5", None), "");
-        // Of a root with both, one alone may have been kept.
+        // A root may hold two engines, of which only one is registered.
         assert_eq!(of("redis", "8.0.1", Some("/srv/a")), "");
     }
 }

@@ -14,7 +14,7 @@ const CLUSTER: &str = "example-aurora";
 const TABLE: &str = "example-orders";
 const GROUP: &str = "example-redis";
 const MEMCACHED: &str = "example-memcached";
-/// RDS makes the password and keeps it as a secret, so none is printed or guessable.
+/// The master user's request parameters. RDS makes the password and keeps it as a secret, so none is printed or guessable.
 const MASTER: [(&str, &str); 2] = [
     ("MasterUsername", "app"),
     ("ManageMasterUserPassword", "true"),

@@ -171,7 +171,7 @@ pub(crate) struct Door {
 }
 
 impl Door {
-    /// Listens. The task ends after `stop`, when the requests under way are answered.
+    /// Starts listening on the API's port. The task ends after `stop`, when the requests under way are answered.
     pub(crate) async fn open(
         config: &Config,
         stop: &CancellationToken,
@@ -210,7 +210,7 @@ impl Door {
         Ok((door, tokio::spawn(front_door.run(stop.clone()))))
     }
 
-    /// The API's address, with this one in place of "all addresses".
+    /// The API's address, with `host` in place of a wildcard address.
     fn api_at(&self, host: IpAddr) -> SocketAddr {
         if self.api.ip().is_unspecified() {
             SocketAddr::new(host, self.api.port())
@@ -264,13 +264,13 @@ fn follow_metrics(metrics: &Arc<Metrics>, histories: &[(GatewayRegion, Arc<Metri
 pub(crate) struct Gateway {
     /// The backends to which the front door routes requests.
     pub(crate) backends: Backends,
-    /// Where it is reached, for commands on this host.
+    /// The gateway's address, for commands on this host.
     pub(crate) running: Running,
     pub(crate) relay: Relay,
 }
 
 impl Gateway {
-    /// Follows the endpoints of these regions.
+    /// Starts the gateway's services, and the relays for these regions' endpoints.
     pub(crate) async fn start(
         layout: &Layout,
         config: &Config,

@@ -16,11 +16,11 @@ const RETRY: Duration = Duration::from_secs(1);
 /// A gateway. Id in the catalog: its name.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct GatewayRecord {
-    /// Where it serves the API.
+    /// Where the gateway serves the API.
     pub(crate) api: SocketAddr,
-    /// When it last started.
+    /// When the gateway last started.
     pub(crate) started_at: UnixMillis,
-    /// How it offers TLS.
+    /// How the gateway offers TLS.
     #[serde(default)]
     pub(crate) tls: TlsOffer,
 }

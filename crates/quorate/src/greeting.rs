@@ -118,7 +118,7 @@ fn program() -> String {
         }
         _ => String::from("quorate"),
     };
-    // The data folder then belongs to root.
+    // Under sudo the data folder belongs to root, so later commands need sudo too.
     match std::env::var_os("SUDO_USER") {
         Some(_) if nix::unistd::Uid::effective().is_root() => format!("sudo {name}"),
         _ => name,

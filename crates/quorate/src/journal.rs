@@ -43,7 +43,7 @@ pub(crate) async fn follow(region: GatewayRegion) {
         match events(&view, since) {
             Ok(all) => {
                 for (_, line) in all.iter().filter(|(id, _)| !logged.contains_key(*id)) {
-                    // An event may quote an engine's log, and so a user's text.
+                    // Sanitize the line: an event may quote an engine's log, and so a user's text.
                     tracing::info!(region = %name, "{}", line.replace(char::is_control, " "));
                 }
                 logged = all;

@@ -80,7 +80,7 @@ impl LogSource for NodeLogs {
         let mut all = Vec::new();
         for instance in Monitored::all(view)? {
             for &(name, kind) in &instance.logs {
-                // A former primary's last lines tell why it failed.
+                // Export the standbys' logs too: a former primary's last lines tell why it failed.
                 let nodes = instance
                     .node
                     .iter()

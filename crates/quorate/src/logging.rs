@@ -3,7 +3,7 @@
 use tracing_appender::non_blocking::{NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::EnvFilter;
 
-/// Lines beyond these are dropped while nobody reads the log.
+/// The most buffered log lines. Further ones are dropped while nobody reads the log.
 const BUFFERED_LINES_MAX: usize = 8_192;
 
 /// Logs through a thread of its own, because a journal that stalls or has ended must not stop a failover.

@@ -50,7 +50,7 @@ use std::process::ExitCode;
 
 use nix::sys::stat::{Mode, umask};
 
-/// Items are decoded and encoded at each hop: the C library's allocator takes a tenth of a read.
+/// A faster allocator. Items are decoded and encoded at each hop: the C library's allocator takes a tenth of a read's time.
 #[global_allocator]
 static MEMORY: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -74,7 +74,7 @@ fn main() -> ExitCode {
     cli::run()
 }
 
-/// Children are started as `/proc/self/exe`, which survives an upgrade. `top` would show them as `exe`.
+/// Sets the process's name. Children are started as `/proc/self/exe`, which survives an upgrade. `top` would show them as `exe`.
 fn name_process(command: &std::ffi::OsStr) {
     let name = match command.to_str() {
         Some("node") => c"quorate-node",

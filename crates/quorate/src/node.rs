@@ -119,7 +119,7 @@ impl Own {
             unlock_tables(&folder, &self.data_key)?;
             Ok(PartitionHost::open(host(folder), catalog.clone(), self.caller.clone()).await?)
         };
-        // A locked folder would hide its damage marker.
+        // Unlock first: a locked encrypted folder would hide its damage marker.
         unlock_tables(&folder.join(Store::Tables.name()), &self.data_key)?;
         Store::Tables.open(folder, open).await
     }
@@ -261,7 +261,7 @@ pub(crate) async fn run(
         done = work => { shut_down(tasks, replica.as_ref(), &own).await; return done; }
         stopped = stopped_log(replica.as_ref(), &segments, &dynamodb) => stopped,
     };
-    // Its lease runs out meanwhile. Engines end with this process at the latest: their guards see to it.
+    // The node's lease runs out meanwhile. Engines end with this process at the latest: their guards see to it.
     tasks.abort_all();
     store.find_cause(&folder).await.context(why.clone())?;
     bail!("this node's {why}")

@@ -29,7 +29,7 @@ pub(crate) async fn encrypt_old_data(node: PathBuf, segments: Arc<SegmentHost>, 
             databases.iter().try_for_each(OldValues::encrypt)?;
             anyhow::Ok(store.map_or(Ok(()), |store| store.encrypt_old_data())?)
         };
-        // A thread of its own, which a node that stops does not wait for.
+        // Use a detached thread, so that the node's shutdown does not wait for it.
         let (done, result) = tokio::sync::oneshot::channel();
         std::thread::spawn(move || done.send(work()));
         if let Err(why) = result.await.unwrap_or_else(|ended| Err(ended.into())) {

@@ -22,7 +22,7 @@ use quorate_wire::service::{Call, Service, Side};
 
 /// Routes and authorizes calls as the front door does.
 struct Router {
-    /// Weak, because some of them hold this router.
+    /// Weak references, because some of the services hold this router.
     services: OnceLock<Vec<Weak<dyn Service>>>,
     gate: Arc<Gate>,
     forwarder: Arc<Forwarder>,
@@ -117,7 +117,7 @@ impl Endpoints for Router {
                 }
                 return self.forwarder.call(name, call).await;
             };
-            // A job that is dropped must not stop a handler halfway.
+            // Spawn the handler, so that dropping the calling job does not cancel it halfway.
             let answer = tokio::spawn(async move {
                 match caller {
                     Some(caller) => gate.call(&caller, &*service, call).await,
@@ -129,7 +129,7 @@ impl Endpoints for Router {
     }
 }
 
-/// pip and pipx put a package's interpreter beside its programs.
+/// The Python interpreters to try. pip and pipx put a package's interpreter beside its programs.
 fn pythons(config: &Config) -> Vec<PathBuf> {
     if let Some(python) = &config.sam_python {
         return vec![python.clone()];

@@ -80,7 +80,7 @@ impl LinkedOwners {
                 }
                 Ok(needs)
             }
-            // No data comes from a region without a link, and its keys are foreign.
+            // The owning region is not linked, so no data can come from it, and its KMS keys count as external.
             Err(error) if error.is_final() => {
                 need.lookup = None;
                 Ok(Vec::from_iter(
@@ -111,7 +111,8 @@ impl Owners for LinkedOwners {
                 }
                 _ => {
                     if need.lookup == Some(Lookup::Data) {
-                        // The handler reads with a quorum, and must find no backup that the view lacks.
+                        // Bring the view up to date: the handler reads with a quorum, and must not find a backup that
+                        // authorization missed.
                         catalog.read::<Link>("").await.map_err(unavailable)?;
                     }
                     complete_here(catalog.view(), need).map_err(unavailable)

@@ -1,8 +1,8 @@
 //! A node's share of the processors.
 //!
-//! Linux divides them between sessions first (`sched_autogroup`), then between the processes of each. A node that shares a session
-//! with a build gets what that leaves, and loses its lease. Each of PostgreSQL's backends is a session, too, so a node needs more
-//! than one of many equal shares: it computes little, and that little is urgent.
+//! Linux divides CPU time between sessions first (`sched_autogroup`), then between the processes of each. A node that shares a
+//! session with a build gets only the time that the build leaves, and loses its lease. Each of PostgreSQL's backends is a
+//! session, too, so a node needs more than one of many equal shares: it computes little, and that little is urgent.
 
 use std::fs;
 

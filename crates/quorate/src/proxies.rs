@@ -103,7 +103,7 @@ impl GatewayServices for Services {
     async fn acceptor(&self) -> TlsAcceptor {
         let mut config = rustls::ServerConfig::clone(self.tls.acceptor().await.config());
         config.alpn_protocols = vec![b"postgresql".to_vec()];
-        // Drivers seldom resume a session.
+        // Send no TLS session tickets: drivers seldom resume a session.
         config.send_tls13_tickets = 0;
         Arc::new(config).into()
     }
@@ -141,7 +141,7 @@ fn connector(root_pem: &str) -> anyhow::Result<TlsConnector> {
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();
-    // Sessions are cached by address, and a host has many engines.
+    // Disable TLS resumption: sessions are cached by address, and a host has many engines.
     config.resumption = rustls::client::Resumption::disabled();
     Ok(Arc::new(config).into())
 }

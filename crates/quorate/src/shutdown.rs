@@ -23,7 +23,7 @@ impl NodeStop {
         self.engines.cancel();
     }
 
-    /// Waits until all nodes stop their engines, and this one is still needed by others.
+    /// Waits for the first stage of a region-wide shutdown, in which engines stop while this node still serves the other nodes.
     pub(crate) async fn region_stops(&self) {
         self.engines.cancelled().await;
         if self.all.is_cancelled() {
@@ -80,7 +80,7 @@ pub(crate) fn of_node(has_parent: bool) -> anyhow::Result<NodeStop> {
 /// The first message stops engines; the end of standard input, when `quorate up` is gone, stops everything.
 fn with_parent(stop: &NodeStop) {
     let stop = stop.clone();
-    // A thread of its own: a runtime does not end while one of its threads reads.
+    // Use a plain thread: a Tokio runtime cannot shut down while one of its threads blocks on a read.
     std::thread::spawn(move || {
         let mut word = [0; 64];
         let mut input = std::io::stdin().lock();

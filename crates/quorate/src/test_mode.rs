@@ -7,7 +7,7 @@ use quorate_sdk::{Actor, ApiError, Client};
 use quorate_wire::client::texts;
 use serde_json::json;
 
-/// None outside of test mode.
+/// The gateway's support for test mode; none outside of test mode.
 pub(crate) fn test_mode(config: &Config, clients: Vec<Client>) -> Option<TestMode> {
     config.is_for_tests.then(|| TestMode {
         account: config.account_id.clone(),

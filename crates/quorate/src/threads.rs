@@ -3,7 +3,7 @@
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 
-/// Tasks block these threads on the disk, so there are more than a small host has processors.
+/// The size of a pool. Tasks block these threads on the disk, so there are more than a small host has processors.
 const THREADS: usize = 4;
 
 /// A pool whose tasks end with it.

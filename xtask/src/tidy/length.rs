@@ -3,14 +3,14 @@
 use super::report::Report;
 use super::tree::{Source, Tree};
 
-/// A code file, tests included.
+/// The most lines of a code file, tests included.
 const FILE_LINES_MAX: usize = 800;
-/// From here on a file shows as a warning.
+/// The number of lines from which a file gets a warning.
 const FILE_LINES_POLL: usize = 500;
 /// Lines of `lib.rs` and `mod.rs` that are neither comments, blank, declarations nor imports.
 const FRONT_PAGE_LINES_MAX: usize = 60;
 const README_LINES_MAX: usize = 120;
-/// Two printed pages.
+/// The most lines of a design document: two printed pages.
 const DESIGN_LINES_MAX: usize = 120;
 
 /// Checks every file against the limit of its kind.

@@ -3,7 +3,7 @@
 use super::report::Report;
 use super::tree::Tree;
 
-/// The first line of every `.rs` file is a `//!`.
+/// Checks that the first line of every `.rs` file is a `//!`.
 pub(crate) fn check(tree: &Tree, report: &mut Report) {
     for file in tree.ending(".rs") {
         let first = file.text.lines().next().unwrap_or_default();

@@ -3,13 +3,13 @@
 use super::report::Report;
 use super::tree::Tree;
 
-/// Whole words. Spelled in two halves, so that this file does not hold them.
+/// The words that are forbidden. They are spelled in two halves, so that this file does not hold them.
 const WORDS: [&str; 3] = [
     concat!("TO", "DO"),
     concat!("FIX", "ME"),
     concat!("XX", "X"),
 ];
-/// Found anywhere in Rust.
+/// The substrings that are forbidden anywhere in Rust files.
 const PARTS: [&str; 2] = [concat!("todo", "!("), concat!("#[ig", "nore")];
 
 /// Scans every file of code; prose may speak of the words.

@@ -192,7 +192,7 @@ impl Archive {
         format!("{what} the object `{name}` ({})", self.inner.place)
     }
 
-    /// Reads a name's description, if there is one.
+    /// Reads an object's metadata file. None if the object does not exist.
     pub(crate) async fn description(
         &self,
         name: &ObjectName,
@@ -218,8 +218,8 @@ impl Archive {
         }
     }
 
-    /// Makes the object: creates its description, after the bytes are durable. Removes the bytes when another writer
-    /// has the name or the bucket is unfit; leaves them when the outcome is unknown.
+    /// Commits an object by creating its metadata file, once its data is durable. Deletes the data if another writer took the
+    /// name or the bucket failed its check. Keeps the data if the outcome is unknown.
     pub(crate) async fn claim(
         &self,
         name: &ObjectName,
@@ -246,8 +246,8 @@ impl Archive {
                 ) => {}
                 Err(error) => return Err(self.failed_write("describing", name, error)),
             }
-            // A request that was sent twice is refused by its own first copy, and S3 refuses with "conflict" while
-            // another request for the key is under way. So what is there now decides.
+            // A refusal does not prove that another writer won: a retry conflicts with its own first attempt, and S3 reports a
+            // conflict while any request for the key is in flight. So compare the stored metadata with ours.
             match self.description(name).await? {
                 Some(there) if there == *description => return self.sync_way(&key).await,
                 Some(_) => {

@@ -17,7 +17,7 @@ pub const NAME_BYTES_MAX: usize = 512;
 pub(crate) const SEGMENT_BYTES_MAX: usize = 128;
 /// Bytes of the prefix that a configuration may set.
 pub(crate) const PREFIX_BYTES_MAX: usize = 256;
-/// Bytes of a description; a longer one is damaged.
+/// Maximum size of a metadata file. A larger one counts as corrupt.
 pub(crate) const DESCRIPTION_BYTES_MAX: u64 = 4096;
 /// Maximum objects in one listing.
 pub(crate) const LISTED_MAX: usize = 100_000;

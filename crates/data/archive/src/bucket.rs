@@ -231,7 +231,7 @@ impl Bucket {
     }
 }
 
-/// Listing the prefix's whole folder would fail on any key in it that is no valid path.
+/// Lists keys with S3's prefix filter. Listing the prefix's whole folder would fail on any key in it that is not a valid path.
 fn list_by_prefix<'a>(
     server: &'a AmazonS3,
     prefix: &'a str,

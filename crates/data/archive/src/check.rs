@@ -28,7 +28,7 @@ impl Archive {
         let written = self.store().put(&key, PutPayload::from_static(PROBE)).await;
         written.map_err(ArchiveError::store(format!("writing to {self}")))?;
         let flaw = self.find_flaw(&key).await;
-        // Backups work in a bucket that forbids removals.
+        // Failing to delete the probe is only a warning: backups still work in a bucket that forbids deletes.
         if let Err(error) = self.store().delete(&key).await {
             tracing::warn!(%key, %error, "a key cannot be removed from the archive");
         }
@@ -38,7 +38,7 @@ impl Archive {
 
     /// Reads the probe and describes the first wrong answer of the server, if there is one.
     async fn find_flaw(&self, key: &Key) -> Result<Option<String>, ArchiveError> {
-        // Some servers answer a range that covers the whole key otherwise than a part.
+        // Test both a partial and a full range: some servers handle the two differently.
         for range in [8..24, 0..PROBE.len()] {
             let read = self
                 .store()
@@ -51,7 +51,7 @@ impl Archive {
                         "it answers a request for a range with the wrong bytes",
                     )));
                 }
-                // An answer that is neither a refusal nor a failure of the server's own.
+                // The response was malformed, which is neither an access refusal nor a server error.
                 Err(ArchiveError::Io { source, .. }) => {
                     return Ok(Some(format!(
                         "it does not answer a request for a range as S3 does ({source})"

@@ -153,7 +153,7 @@ fn decide_endpoint_refusal(endpoint: &str, allow_http: bool) -> Option<String> {
     }
 }
 
-/// AWS's rules of bucket names, those on their characters.
+/// Whether a text follows AWS's rules for the characters of a bucket name.
 fn is_bucket(text: &str) -> bool {
     let is_inner = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-' || b == b'.';
     let is_end = |b: Option<&u8>| b.is_some_and(u8::is_ascii_alphanumeric);

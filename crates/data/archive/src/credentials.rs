@@ -65,7 +65,7 @@ pub(crate) fn sign_with(
 ) -> Result<AmazonS3Builder, ArchiveError> {
     let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
     if config.use_role {
-        // Without a key the library chooses among its providers, which renew what they get.
+        // Without a static key, `object_store` picks a credential provider, which refreshes the role's credentials.
         let set = ROLE_VARIABLES
             .into_iter()
             .filter_map(|(name, key)| Some((key, variable(name)?)));

@@ -48,7 +48,7 @@ impl Archive {
         }
         match self.mirror_bytes(name, &description, target).await {
             Ok(()) => target.claim(name, &description).await.map(|()| true),
-            // A running region has removed it meanwhile.
+            // A running region has deleted the object since it was listed.
             Err(_) if self.description(name).await?.is_none() => Ok(false),
             Err(error) => Err(error),
         }

@@ -14,7 +14,7 @@ const CONFIRMATION_WAIT: Duration = Duration::from_secs(10);
 /// A process's identity as a writer, and the set of objects that it may delete.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Owner {
-    /// The mark on the objects that it stores.
+    /// The writer id that this process puts on the objects that it stores.
     pub mark: Option<u32>,
     /// The marks of the objects that it owns, or why they are not known. Objects of older releases have no mark.
     pub owns: Result<BTreeSet<Option<u32>>, String>,
@@ -55,7 +55,7 @@ impl Archive {
         })
     }
 
-    /// The mark of an object's writer.
+    /// The id of the writer that stored an object, if it recorded one.
     ///
     /// # Errors
     /// As [`Archive::head`].

@@ -15,7 +15,7 @@ impl Archive {
         self.check_writable("removing", name)?;
         let meta = self.description_key(name);
         let Some(description) = self.description(name).await? else {
-            // A concurrent removal may have just deleted it without an fsync yet.
+            // A concurrent removal may have just deleted the metadata file without an fsync yet.
             return self.sync_removal(meta.as_ref()).await;
         };
         if !self.owned().await?.contains(&description.data.mark()) {

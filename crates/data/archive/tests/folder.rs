@@ -73,7 +73,7 @@ async fn objects_of_all_sizes_come_back_the_same() {
         let source = stage.file("source", &whole[..length]);
         let stored = stage.archive.store_file(&object, &source).await.unwrap();
         assert_eq!(stored.size_bytes, length as u64);
-        // Another process finds it.
+        // The object is still there after the archive is reopened.
         let archive = open(stage.folder.path());
         assert_eq!(archive.head(&object).await.unwrap(), stored);
         let target = stage.path("target");
@@ -132,7 +132,7 @@ async fn a_taken_name_is_refused_and_the_object_stays() {
     );
     assert_eq!(stage.archive.head(&name("a/b")).await.unwrap(), stored);
     assert_eq!(fs::read(stage.data("a/b")).unwrap(), b"first");
-    // A name may stand below another's.
+    // One object's name may be a path prefix of another's.
     stage
         .archive
         .store_file(&name("a/b/c"), &second)
@@ -253,7 +253,7 @@ async fn a_damaged_description_is_found() {
 #[tokio::test]
 async fn what_a_crash_left_is_no_object_and_does_not_take_the_name() {
     let stage = Stage::set();
-    // As it is after a crash: in the upload, before the claim, and within the claim.
+    // Plant the leftovers of three crashes: during the upload, before the metadata write, and during it.
     let data = stage.root().join("x/a.data");
     fs::create_dir_all(&data).unwrap();
     fs::write(data.join("000102030405060708090a0b0c0d0e0f#1"), b"half").unwrap();

@@ -171,7 +171,7 @@ pub fn end_chain<P>(chains: &mut [LogChain<P>], why: &str) -> bool {
     true
 }
 
-/// Cuts each chain's runs up to the last one with a missing file. True if the open chain is gone.
+/// Drops each chain's oldest runs, through the last run that has a missing file. True if this removed the open chain.
 #[must_use]
 pub fn cut_missing<P>(chains: &mut Vec<LogChain<P>>, missing: &BTreeSet<String>) -> bool {
     let was_open = open_chain(chains).is_some();

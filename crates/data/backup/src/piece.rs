@@ -21,7 +21,7 @@ use quorate_base::UnixMillis;
 use crate::packs::is_within;
 
 const MAGIC: &[u8] = b"quorate-log-piece 1\n";
-/// Far above what a header with all its slices has.
+/// Maximum size of a piece's header. Real headers are far smaller.
 const HEADER_BYTES_MAX: u32 = 16 << 20;
 
 /// Maximum bytes of log in one piece, which a restore reads at once.
@@ -41,7 +41,7 @@ pub enum PieceError {
     /// A log file was removed or replaced while it was being read.
     #[error("the server has removed {0} from its log")]
     Gone(String),
-    /// It is no piece of this version, or is damaged.
+    /// The file is corrupt, or is not a log piece of this format version.
     #[error("a piece of the log is damaged: {0}")]
     Damaged(String),
 }
@@ -185,7 +185,7 @@ impl PieceReader {
                 )));
             }
         }
-        // The checksum stands at the end.
+        // Read to the end, so that gzip verifies its trailing checksum.
         match io::copy(&mut self.from, &mut io::sink()).map_err(damaged)? {
             0 => Ok(self.header),
             more => Err(PieceError::Damaged(format!("it has {more} bytes too many"))),

@@ -5,7 +5,7 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use std::thread;
 
 const BLOCK_BYTES: usize = 1 << 20;
-/// Two chunks of a snapshot. A pipe holds a quarter of one.
+/// Maximum blocks read ahead: the size of two snapshot chunks. A pipe alone buffers only a quarter of a chunk.
 const BLOCKS_MAX: usize = 8;
 
 /// A stream with its next blocks in memory. The thread ends with the stream, or at its next block once this is dropped.

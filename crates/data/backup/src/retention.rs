@@ -135,7 +135,7 @@ pub enum Unrestorable {
     TooEarly(UnixMillis),
     /// The target is after this latest restorable time.
     TooLate(UnixMillis),
-    /// Log is missing between these two.
+    /// The target falls between these two times, for which no log is archived.
     Gap(UnixMillis, UnixMillis),
 }
 
@@ -228,7 +228,8 @@ pub fn decide_expiry<P: Copy + Default + Ord>(
     for chain in chains {
         let own_bases = || of_chain(chain, bases).filter(|base| kept.contains(base.id.as_str()));
         let lowest = own_bases().map(|base| base.place).min();
-        // Without writes since its base, no run is needed. But only the chain says up to when that base can be restored.
+        // A chain without writes since its base backup needs no log. Keep its last run anyway: only the chain records the latest
+        // restorable time.
         let is_restorable = own_bases().any(|base| base.at <= chain.until);
         let is_open = chain.ended.is_none();
         let last = chain.runs.len().saturating_sub(1);

@@ -25,7 +25,7 @@ const READ_BYTES: usize = 16 << 10;
 pub(crate) async fn carry(mut client: TcpStream, shared: &Shared) -> io::Result<()> {
     client.set_nodelay(true)?;
     SockRef::from(&client).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE))?;
-    // Connecting first puts silent clients under the engine's limits, too.
+    // Connect to the engine before reading from the client, so that the engine's limits also apply to silent clients.
     let mut engine = UnixStream::connect(&shared.engine).await?;
     let mut first = [0];
     let mut refusal = [0; 128];

@@ -58,7 +58,8 @@ pub struct Front {
 }
 
 impl Front {
-    /// Listens for the engine at the Unix socket `engine`. A durable front holds all data back until it has a duty.
+    /// Starts a proxy for the engine at the Unix socket `engine`. A durable front holds back replies with data until `set_duty`
+    /// is called.
     ///
     /// # Errors
     /// When the address cannot be bound, or no thread can be started.
@@ -100,7 +101,7 @@ impl Front {
         })
     }
 
-    /// False once it has closed by itself, because it could not reach its engine.
+    /// False once the front has shut itself down because its engine was unreachable.
     #[must_use]
     pub fn is_open(&self) -> bool {
         !self.stop.is_cancelled()
@@ -137,7 +138,7 @@ impl Front {
 impl Drop for Front {
     fn drop(&mut self) {
         self.stop.cancel();
-        // The next front may want the port at once.
+        // Wait until the listener thread has released the port: the next front may bind it at once.
         if self.thread.take().is_some_and(|t| t.join().is_err()) {
             tracing::error!("a front's thread panicked");
         }
@@ -179,7 +180,8 @@ async fn accept(listener: &TcpListener, shared: &Arc<Shared>) {
     }
 }
 
-/// Keeps an idle connection to the engine, which a live one may close too. Returns why no new one can be made.
+/// Waits for the engine to die, by holding an idle connection and reconnecting when it closes. Returns the error of the failed
+/// reconnect.
 async fn engine_ended(engine: &Path) -> io::Error {
     use io::ErrorKind::{ConnectionRefused, NotFound};
     loop {

@@ -23,7 +23,8 @@ use crate::probe::{Position, Probe};
 /// Pause after an attempt that could confirm nothing.
 const RETRY: Duration = Duration::from_millis(5);
 
-/// Asks a primary through its own gate. True if it answered as a primary: all that it had sent before is then safe.
+/// Callback that sends a request through the primary's durability gate. True if it answered as a primary: everything that it
+/// replicated before is then durable.
 pub type Confirm = Arc<dyn Fn() -> Pin<Box<dyn Future<Output = bool> + Send>> + Send + Sync>;
 
 /// The servers that replies wait for.
@@ -38,7 +39,8 @@ pub enum Duty {
         epoch: u64,
         /// All replicas that could be promoted.
         replicas: Vec<SocketAddr>,
-        /// The engine's count of full resyncs when these were checked. A replica's disk lags behind it after another one.
+        /// The engine's count of full resyncs when `replicas` was checked. After a further resync, a replica's disk lags behind
+        /// the offset that it confirms.
         full_copies: u64,
     },
     /// The engine is a replica.
@@ -71,7 +73,7 @@ pub(crate) struct Gate {
 impl Gate {
     pub(crate) fn set_duty(&self, duty: Duty) {
         self.duty.send_replace(duty);
-        // A new era should begin before new clients come.
+        // Wake the gate, so that it notices a role change before new clients connect.
         self.wanted.notify_one();
     }
 
@@ -99,7 +101,7 @@ pub(crate) async fn keep(shared: Arc<Shared>) {
     let mut driver = GateDriver {
         gate,
         duty: gate.duty.subscribe(),
-        // No epoch is 0, so the first duty begins an era.
+        // No real epoch is 0, so the first assigned role counts as a role change.
         role: (0, None),
         safe: None,
         is_busy: false,
@@ -144,7 +146,8 @@ impl GateDriver<'_> {
         }
     }
 
-    /// `target`: the offset that this round first asked for. Under load, a replica may never have the newest one.
+    /// Tries once to confirm that writes are durable. `target` keeps the offset of the round's first attempt: under load, a
+    /// replica may never reach the newest offset.
     async fn attempt(&mut self, probe: &mut Probe, target: &mut Option<u64>) -> io::Result<bool> {
         if self.duty.has_changed().unwrap_or(true) {
             self.safe = None;
@@ -184,7 +187,7 @@ impl GateDriver<'_> {
                 let now = probe.position().await?;
                 self.note_role(epoch, &now);
                 if !self.is_safe(&now) && now.linked_to == Some(primary) && confirm().await {
-                    // The answer counts only if that primary has not been another one's replica since.
+                    // The confirmation counts only if the replication ID is unchanged, so the primary was not demoted meanwhile.
                     let after = probe.position().await?;
                     let is_same = after.history == now.history && after.linked_to == Some(primary);
                     self.safe = is_same.then(|| (now.history.clone(), now.offset));

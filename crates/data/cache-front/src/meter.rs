@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 
 /// The bytes that one ECPU pays for. No command costs less.
 pub(crate) const ECPU_BYTES: u64 = 1_024;
-/// One huge value must not stop a cache for minutes.
+/// Cap on the ECPU debt, in seconds of budget, so that one huge value cannot stall a cache for minutes.
 const DEBT_SECONDS_MAX: i64 = 10;
 /// A waiting command notices a raised limit after this time.
 const WAIT_MAX: Duration = Duration::from_millis(100);

@@ -103,8 +103,9 @@ impl Probe {
 
     /// Waits briefly for so many replicas to confirm all that was written.
     ///
-    /// `WAIT` covers only its own connection's last write, so a `PING` is written to the replicas first. That would disturb a
-    /// hand-over, which needs the offset to stand still. The engine holds scripts back then, and all behind the empty one too.
+    /// `WAIT` covers only its own connection's last write, so a `PING` is written to the replicas first. That write would disturb
+    /// a planned failover, which needs a fixed offset. So an empty script goes first: during a failover the engine blocks it, and
+    /// the commands after it.
     pub(crate) async fn ask_replicas(&mut self, replicas: usize) -> io::Result<Confirmation> {
         let commands = format!(
             "EVAL return 0\r\nDEBUG REPLICATE PING\r\nINFO replication\r\n\

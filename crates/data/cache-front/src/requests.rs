@@ -8,7 +8,8 @@ use crate::policy::Login;
 pub(crate) const HELD_BYTES_MAX: usize = 64 << 10;
 /// `HELLO 3 AUTH user password SETNAME name`
 const LOGIN_WORDS_MAX: usize = 7;
-/// Replies to these show no value. Replicas and agents use them while the gate waits for those very replicas.
+/// Commands whose replies expose no data, and so bypass the durability gate. Replicas and agents send them while the gate waits
+/// for those replicas.
 const WITHOUT_DATA: [&str; 11] = [
     "auth", "client", "cluster", "command", "hello", "info", "ping", "psync", "readonly",
     "replconf", "sync",
@@ -183,8 +184,8 @@ fn replaced(words: &[&[u8]], check: &mut Check<'_>) -> Option<Vec<u8>> {
     Some(encode(&[&words[..before], &login, after].concat()))
 }
 
-/// The engine sees all clients at the address of its socket, so a kill by address would end them all, replicas too. It gets a
-/// subcommand that it refuses by name instead, which keeps the error in its place among the replies.
+/// Replaces a `CLIENT KILL` by address with an unknown subcommand, so that the engine's error keeps its place among the replies.
+/// The engine sees all clients at one socket address, so the kill would end them all, replicas too.
 fn refused(words: &[&[u8]]) -> Option<Vec<u8>> {
     let [name, verb, filters @ ..] = words else {
         return None;

@@ -111,7 +111,7 @@ impl<R: BufRead> Items for Rows<R> {
             Ok(row) if record.is_doubtful && row.len() != columns.len() => Err(String::from(
                 "The line follows a quote that is not closed, and does not have the header's columns",
             )),
-            // A cut file, or a line break in a field without quotes.
+            // A row with too few fields comes from a truncated file, or from a line break in an unquoted field.
             Ok(row)
                 if columns
                     .iter()

@@ -11,7 +11,7 @@ use quorate_dynamo_lang::{ITEM_BYTES_MAX, Item, ScalarType, item_bytes};
 use crate::format::{Compression, Encoding, Format};
 use crate::{columns, ion, json};
 
-/// The text of one item. An item of 400 KB takes less, even with every character escaped.
+/// Maximum text size of one item. An item of 400 KB takes less, even with every character escaped.
 const TEXT_BYTES_MAX: usize = 8 << 20;
 
 /// A longer line is read in parts: some programs write all items of a file on one line.
@@ -28,8 +28,8 @@ pub(crate) trait Items {
     fn next(&mut self) -> io::Result<Option<Found>>;
 }
 
-/// The items of a file, each with the number of its first line; for what is no item, the reason. A file that cannot be read to
-/// its end gives one last reason. `typed` names the columns of a CSV file that are keys.
+/// Iterates over a file's items or their parse errors, each with its first line number. An unreadable file ends with one last
+/// error. `typed` names the key columns of a CSV file.
 ///
 /// # Errors
 /// When there is no memory to unpack it.

@@ -32,7 +32,7 @@ impl Objects {
         Objects(text)
     }
 
-    /// The text up to the end of an object. Of what is no whole object, the text up to where the next item seems to begin.
+    /// Reads the text of the next JSON object. If the object is incomplete, reads up to where the next item seems to begin.
     fn cut(&mut self) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::new();
         let mut depth = 0_usize;
@@ -52,7 +52,7 @@ impl Objects {
             if begins_next {
                 return Ok(bytes);
             }
-            // Most of a file is text in strings, which changes nothing here.
+            // Fast path: skip ordinary string bytes, which make up most of a file and do not change the scanner's state.
             let is_plain = |byte: &&u8| !matches!(byte, b'"' | b'\\' | b'{' | b'\n');
             if in_string && !is_escaped && is_plain(&&byte) {
                 let plain = rest.iter().take_while(is_plain).count();

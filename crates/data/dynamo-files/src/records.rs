@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::io::{self, BufRead};
 
-/// A quote that stays open for longer was not meant to be: an item has at most 400 KB.
+/// Maximum size of a quoted field. An item has at most 400 KB, so a longer field means an unclosed quote.
 const QUOTED_BYTES_MAX: usize = 4 << 20;
 
 const NOT_CLOSED: &str = "A quote is not closed";

@@ -31,7 +31,7 @@ pub struct Member {
     pub region: RegionName,
     /// The replica's lifecycle state.
     pub state: MemberState,
-    /// Whether it votes and serves nobody.
+    /// Whether the member is a witness, which votes but serves no requests.
     pub is_witness: bool,
     /// Whether its table is deleted once it has left.
     pub deletes: bool,

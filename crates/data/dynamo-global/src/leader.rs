@@ -81,7 +81,8 @@ pub trait Leader: Sync {
     /// Whether it still takes itself for the leader.
     fn leads(&self) -> bool;
 
-    /// Whether every node of its region reads format 4. It then numbers its writes in strong mode, and relays those of others.
+    /// Whether every node of the region reads format 4. In strong mode the leader then numbers its writes, and relays other
+    /// regions' writes.
     fn numbers_writes(&self) -> bool;
 
     /// Its node's clock.
@@ -111,7 +112,7 @@ pub trait Leader: Sync {
     fn ask(&self, to: MemberId, ask: &Ask) -> impl Future<Output = Result<Reply, Trouble>> + Send;
 }
 
-/// Commits an effect that nothing but a change of leader refuses.
+/// Commits an unconditional effect, which only a change of leader can reject.
 pub(crate) async fn carry_out(leader: &impl Leader, effect: ShareEffect) -> Result<(), Trouble> {
     let is_done = leader.commit(effect, None).await?;
     is_done

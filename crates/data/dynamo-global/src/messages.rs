@@ -9,9 +9,9 @@ use quorate_dynamo_store::{Ballot, ItemKey, KeyPage, Span, Version};
 pub enum Ask {
     /// Apply those of these versions that win conflict resolution. Each item appears at most once.
     Take(Vec<Version>),
-    /// Accept a version that was made from the one of this ballot.
+    /// Paxos accept request: the ballot of the base version, and the proposed version derived from it.
     Accept(Ballot, Version),
-    /// Which ballots of these keys may the caller lack?
+    /// Requests the recent ballots of these keys, which the caller may not have seen.
     Recent(Span),
 }
 

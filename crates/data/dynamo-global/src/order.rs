@@ -14,7 +14,7 @@ use quorate_dynamo_store::{Ballot, ItemKey, MemberId, Queued, Version};
 
 use crate::leader::{Leader, Trouble, until};
 
-/// How long a version waits for the write before it. Its sender waits longer for an answer.
+/// How long an incoming version waits for the item's preceding write. It is shorter than the sender's RPC timeout.
 pub(crate) const PATIENCE: Duration = Duration::from_millis(800);
 
 /// Waits for the write before a version. False when it has not come by the deadline.
@@ -40,7 +40,7 @@ pub(crate) async fn await_turn(leader: &impl Leader, offer: &Version) -> Result<
     })
 }
 
-/// Gets ready to accept a peer's offer, which was made from the version of the ballot `base`.
+/// Prepares to accept a peer's proposal, by waiting until its base version, of ballot `base`, is applied here.
 pub(crate) async fn admit(
     leader: &impl Leader,
     base: Ballot,
@@ -52,10 +52,11 @@ pub(crate) async fn admit(
     }
     let register = partition.register(&offer.key)?;
     if register.promised >= offer.lineage.ballot {
-        // It will not be accepted anew.
+        // No need to wait: a proposal at or below the promised ballot will not be newly accepted.
         return Ok(());
     }
-    // A new write proves that its base was chosen. That saves writes in a row from waiting for the queue.
+    // The proposal proves that its base version was chosen, so apply the base at once. Consecutive writes then need not wait for
+    // the replication queue.
     let held = register.accepted;
     if held.lineage.ballot == base && held.lineage.number() + 1 == offer.lineage.number() {
         make_item(leader, held).await?;
@@ -78,7 +79,7 @@ pub(crate) fn batches(page: Vec<Queued>, to: MemberId) -> Vec<Vec<Version>> {
     let versions = page.into_iter().map(|queued| queued.version);
     for version in versions.filter(|version| version.stamp.member != to) {
         let earlier = of_items.entry(version.key.clone()).or_default();
-        // Nobody waits for a write without a number.
+        // A newer version supersedes an unnumbered write, because no peer waits for those.
         earlier.pop_if(|last| last.lineage.number() == 0);
         earlier.push(version);
     }

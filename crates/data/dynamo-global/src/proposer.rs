@@ -49,7 +49,8 @@ impl<'a, L: Leader> Proposer<'a, L> {
         self.met_another || self.lost > 1
     }
 
-    /// A new ballot, and the version that its offer must be made from; none when another ballot came between.
+    /// Paxos prepare in this region. Returns a new ballot and the version to base the proposal on; none if another ballot
+    /// intervened.
     pub(crate) async fn promise(&self) -> Result<Option<(Ballot, Version)>, Trouble> {
         let partition = self.leader.partition();
         let plan = partition.sharing().plan;
@@ -81,7 +82,8 @@ impl<'a, L: Leader> Proposer<'a, L> {
         Ok((own.promised == ballot).then(|| (ballot, later.unwrap_or(own.accepted))))
     }
 
-    /// Offers a version that still has the ballot of its base. True when it is chosen; otherwise it may yet be.
+    /// Proposes `version`, which still carries its base's ballot, under `ballot`. True if it is chosen. After false it may still
+    /// be chosen later.
     pub(crate) async fn offer(
         &mut self,
         ballot: Ballot,
@@ -104,7 +106,7 @@ impl<'a, L: Leader> Proposer<'a, L> {
         }
         self.lost += 1;
         if self.is_contested() {
-            // The other region gets the time to finish, and to say so.
+            // Back off, so that the competing region can finish its write and announce it.
             sleep(self.round_trip + leader.jitter(self.round_trip * self.lost)).await;
         }
         Ok(false)

@@ -11,9 +11,9 @@ use crate::standing::Standing;
 /// The result of polling another region.
 #[derive(Debug, Clone)]
 pub enum Heard {
-    /// The region does not have that member, and will not make it.
+    /// The polled region does not have that replica, and will not create it.
     Absent,
-    /// The members that it knows after the visit, and its standing under them if all its partitions answered.
+    /// The polled region's member list after merging ours, and its replication progress if all its partitions answered.
     Present(Members, Option<Standing>),
 }
 
@@ -22,7 +22,8 @@ pub trait Envoy: Sync {
     /// Durably merges these members' more advanced states. Returns the newest state.
     fn merge(&self, members: &Members) -> impl Future<Output = Result<Group, Trouble>> + Send;
 
-    /// Has a peer merge the members. A region makes its replica when it hears of it as being created.
+    /// Sends the member list to a peer region, which merges it. A region that finds itself listed as being created creates its
+    /// replica.
     fn visit(
         &self,
         peer: MemberId,
@@ -36,15 +37,16 @@ pub trait Envoy: Sync {
         horizon: Time,
     ) -> impl Future<Output = Result<Standing, Trouble>> + Send;
 
-    /// Makes the table one of this region alone, or deletes it; unless the group has changed.
+    /// Leaves the global table: makes the local table regional again, or deletes it. Does nothing if the membership differs from
+    /// `group`.
     fn depart(&self, group: &Group) -> impl Future<Output = Result<(), Trouble>> + Send;
 }
 
 /// State carried between gossip rounds. It may be discarded at any time.
 #[derive(Default)]
 pub struct Rounds {
-    /// The timestamp up to which these members had delivered their writes. It becomes the horizon when all of them say afterwards
-    /// that they know of no newcomer: a copy for one could hold an item whose delete has arrived since.
+    /// The timestamp up to which these members had delivered their writes. It becomes the horizon for purging tombstones once all
+    /// of them confirm that no replica is joining: a backfill could still carry an item that was deleted since.
     delivered: Option<(Members, Time)>,
     clock: Time,
 }
@@ -77,7 +79,8 @@ impl Rounds {
             .take()
             .filter(|(members, _)| *members == group.members)
             .map(|(_, time)| time);
-        // Partitions that nobody writes would hold the horizon back, and a newcomer's writes must lie above it.
+        // Advance all partitions to the highest known clock. Idle partitions would hold the horizon back, and a new replica's
+        // writes must be above the horizon.
         let clock = others
             .iter()
             .map(|other| other.clock)
@@ -132,7 +135,7 @@ fn decide_step(group: &Group, own: &Standing, others: &[Standing]) -> Option<Mem
             .iter()
             .all(|other| !other.filling.contains(&group.own))
             .then_some(MemberState::Active),
-        // A newcomer that is left alone cannot know that it has everything.
+        // Do not leave while a replica is being created: left alone, it could not know that its backfill is complete.
         MemberState::Leaving => {
             (own.is_drained && !group.has(MemberState::Creating)).then_some(MemberState::Gone)
         }

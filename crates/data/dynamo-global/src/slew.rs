@@ -1,7 +1,7 @@
 //! Keeps a hybrid clock running that is ahead of real time, as after some host's clock was ahead.
 //!
-//! It would only count writes until real time has caught up, so the region with more writes would win, and not the later write.
-//! Every leader moves it at half speed instead. Rounds align the regions, and real time still catches up.
+//! Otherwise such a clock would only count writes until real time has caught up, so the region with more writes would win, and
+//! not the later write. Every leader moves it at half speed instead. Rounds align the regions, and real time still catches up.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use quorate_dynamo_store::{ShareEffect, Time};
 
 use crate::leader::{Leader, Trouble, carry_out};
 
-/// Smaller leads are ordinary skew.
+/// A hybrid clock that is ahead of real time by less than this has ordinary skew, and is not slewed.
 const LEAD_MIN_MS: u64 = 1_000;
 const STEP_EVERY: Duration = Duration::from_millis(250);
 

@@ -19,7 +19,7 @@ pub struct Word {
     pub plan: Plan,
     /// The partition advances its clock to at least this value.
     pub clock: Time,
-    /// Every region has every write below this.
+    /// Every region has received every write with a timestamp below this.
     pub horizon: Time,
 }
 
@@ -60,7 +60,8 @@ pub async fn standing(
         )
         .await?;
     }
-    // In this order: a transaction that ends meanwhile is in the queue, and a half that is split off is asked by itself.
+    // Read the locks, then the queue, then the range. So a transaction that commits meanwhile shows in the queue, and a half that
+    // splits off is polled separately.
     let is_locked = partition.stats().locks > 0;
     let sharing = partition.sharing();
     let range = partition.spec().range;

@@ -16,7 +16,7 @@ use crate::proposer::{Proposer, ask_all, first_reply};
 
 /// Timeout for all Paxos rounds of one write. It is shorter than the gateway's timeout.
 const ROUNDS_TIMEOUT: Duration = Duration::from_secs(4);
-/// A reader gives a writer two round trips and this to finish, before it does so itself.
+/// A strong read waits two round trips plus this time for a pending write, and then completes that write itself.
 const WRITER_GRACE: Duration = Duration::from_millis(20);
 
 /// The outcome of a write in strong mode.
@@ -30,7 +30,7 @@ pub enum Written {
     Conflict,
 }
 
-/// The ballots that have offered one write, each with its answer. Another region may finish any of them, but one at most.
+/// The Paxos proposals made for one write, each with its response. Another region may complete any of them, but one at most.
 #[derive(Default)]
 struct Offers {
     answers: BTreeMap<Ballot, WriteAnswer>,
@@ -99,11 +99,11 @@ async fn write_in_rounds(
             continue;
         };
         let is_item = partition.register(key)?.chosen.ballot == version.lineage.ballot;
-        // A refusal offers its base unchanged: it counts only if that is the newest version.
+        // A rejected write proposes its base version unchanged: the rejection is valid only if that version is the newest.
         let written = match offers.within(&version.lineage)? {
             Some(done) => Some(done),
             None => match partition.evaluate_from(&version, leader.now_ms(), op, &turn) {
-                // The base is finished first, or it would be in no region's stream.
+                // Commit the pending base version first, or it would appear in no region's stream.
                 Ok(_) if !is_item => None,
                 Ok((image, answer)) => {
                     offers.answers.insert(ballot, answer.clone());
@@ -136,8 +136,8 @@ async fn write_in_rounds(
     }
 }
 
-/// Brings keys of this partition up to every write that was acknowledged anywhere before the call. Two regions have accepted
-/// such a write, so this one or any other knows of it.
+/// Read barrier: applies every write to these keys that any region acknowledged before the call. Two regions accepted each such
+/// write, so this region plus any one peer knows them all.
 ///
 /// # Errors
 /// As [`write`].
@@ -187,7 +187,7 @@ fn has_reached(partition: &Partition, key: &ItemKey, ballot: Ballot) -> Result<b
     Ok(partition.register(key)?.chosen.ballot >= ballot)
 }
 
-/// Ends a ballot whose writer may be gone: offers the latest version unchanged.
+/// Completes a Paxos round whose proposer may be gone, by proposing the latest version unchanged.
 pub(crate) async fn finish(
     leader: &impl Leader,
     key: &ItemKey,

@@ -111,13 +111,14 @@ async fn sweep(leader: &impl Leader) -> Result<(), Trouble> {
     }
 }
 
-/// A region may be lost between acknowledging a write and saying that it was chosen. Eventual reads must come to see it, too.
+/// Completes abandoned Paxos rounds. A region may fail after it acknowledges a write and before it tells its peers, and
+/// eventually consistent reads must still see that write.
 async fn finish_orphans(leader: &impl Leader) -> Result<(), Trouble> {
     let partition = leader.partition();
     let mut before = BTreeSet::new();
     while partition.is_strong() {
         let now = BTreeSet::from_iter(partition.promises(&partition.spec().range.into())?.found);
-        // Without a second region these fail, and the next poll finds them again. Senders report why.
+        // Errors are ignored: the next poll retries these ballots, and the replication senders report an unreachable region.
         join_all(
             now.intersection(&before)
                 .map(|(key, ballot)| finish(leader, key, *ballot)),

@@ -212,7 +212,7 @@ impl KeySchema {
                 .sum()
         };
         if bytes(&self.hash) > HASH_KEY_BYTES_MAX {
-            // The words run together at AWS too.
+            // The missing space in this message is copied from AWS.
             return Err(ValidationError::new(format!(
                 "One or more parameter values were invalid: Size of hashkey has exceeded the maximum size limit \
                  of{HASH_KEY_BYTES_MAX} bytes"

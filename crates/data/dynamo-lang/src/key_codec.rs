@@ -125,7 +125,7 @@ fn encode_number(number: &Number, out: &mut Vec<u8>) {
     }
 }
 
-/// The digits by twos from the left, the last with a zero when it has one only, and how many pairs there are.
+/// Splits decimal digits into pairs from the left, padding an odd last digit with a zero. Also returns the number of pairs.
 fn digit_pairs(mut digits: u128) -> ([u8; PAIRS_MAX], usize) {
     let count = digits.ilog10() as usize + 1;
     if count % 2 == 1 {
@@ -155,7 +155,7 @@ fn decode_number(bytes: &mut &[u8]) -> Result<Number, DamagedKey> {
             return Err(DamagedKey);
         }
         digits = digits * 100 + i128::from(byte / 2);
-        // A last pair of zeros would be a second spelling of a shorter number.
+        // Reject trailing zeros: each number has only one valid encoding.
         if byte == 0 {
             return Err(DamagedKey);
         }
@@ -164,7 +164,7 @@ fn decode_number(bytes: &mut &[u8]) -> Result<Number, DamagedKey> {
             let signed = if mask == 0 { digits } else { -digits };
             let number =
                 Number::from_parts(signed, magnitude + 1 - places).map_err(|_| DamagedKey)?;
-            // A first pair below 10 would be a second spelling of another number.
+            // Reject a leading zero digit: each number has only one valid encoding.
             return if number.magnitude() == magnitude {
                 Ok(number)
             } else {

@@ -172,7 +172,7 @@ impl FromStr for Number {
             return Err(NumberError::NotANumber);
         }
         let mut digits: i128 = 0;
-        // Zeros wait here until a digit follows them: a million trailing zeros cost nothing.
+        // Zeros are only counted until a nonzero digit follows, so a million trailing zeros cost nothing.
         let mut zeros: i64 = 0;
         for byte in whole.bytes().chain(fraction.bytes()) {
             match byte {

@@ -44,8 +44,8 @@ pub fn value_bytes(value: &AttributeValue) -> usize {
     }
 }
 
-/// A byte for each two significant digits before the point, and for each two behind it, rounded up on either side; one
-/// more, and one for a minus. The guide says it less exactly: measured to the byte at AWS's limit for items
+/// A number's size: a byte for each two significant digits before the point, and for each two behind it, rounded up on either
+/// side; one more, and one for a minus. The guide says it less exactly: measured to the byte at AWS's limit for items
 /// (`dynamodb-conformance`, `numberByteSize`, August 2026).
 fn number_bytes(number: &Number) -> usize {
     let digits = number.digits();

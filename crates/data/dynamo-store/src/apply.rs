@@ -151,7 +151,7 @@ impl Work<'_> {
         if self.spec().local_indexes.is_empty() || write.collection_delta == 0 {
             return Ok(());
         }
-        // A collection is named by the first part of its items' keys.
+        // An item collection is identified by the hash part of its items' keys.
         let hash_end = self.hash_end(&write.key.0)?;
         let collection = &write.key.0[..hash_end];
         let row = layout::row(self.spec().table, Space::Collections, collection);

@@ -11,21 +11,21 @@ use fjall::{AbstractTree, Slice};
 use crate::error::StoreError;
 use crate::partition::Shared;
 
-/// Fewer tombstones cost a read next to nothing.
+/// Below this number, tombstones are ignored: they cost a read next to nothing.
 const FEW: u64 = 1_000;
-/// Files are rewritten for their space when one row in so many is a tombstone, and there are enough of either.
+/// A large store is compacted to reclaim space once one row in this many is a tombstone.
 const DEAD_SHARE: u64 = 4;
 const DEAD_MIN: u64 = 20_000;
 const BYTES_MIN: u64 = 64 << 20;
-/// No row has this key. Removing it is a write without an effect.
+/// A key that no row has. Deleting it serves as a no-op write.
 const NO_ROW: [u8; 1] = [u8::MAX];
 
-/// Facts about tombstones that the files do not hold.
+/// In-memory tombstone statistics, which the database's files do not record.
 #[derive(Debug, Default)]
 pub(crate) struct DeadRows {
     /// Rows removed since the last rewrite. Some of their tombstones are still in memory.
     removed: AtomicU64,
-    /// Whether a read was slowed down since then.
+    /// Whether tombstones have slowed a read since the last compaction.
     are_in_the_way: AtomicBool,
 }
 
@@ -40,8 +40,9 @@ impl DeadRows {
 }
 
 impl Shared {
-    /// The key up to which a read of `rows` meets at most `count` rows of each file with many tombstones. None if that holds for all
-    /// of them. The key is that of a row or of a tombstone, so a client can go on from it.
+    /// Bounds a scan over tombstones: returns the key up to which a read of `rows` meets at most `count` rows of each file with
+    /// many tombstones. None if that holds for all of them. The key is that of a row or of a tombstone, so a client can go on
+    /// from it.
     pub(crate) fn fence(
         &self,
         rows: &Range<Vec<u8>>,
@@ -106,7 +107,7 @@ impl Shared {
             return Ok(false);
         }
         self.rows.raw().major_compact()?;
-        // The old files go at a flush once no reader can want them, which takes later writes.
+        // fjall deletes the compacted files only at a flush after later writes. So make no-op writes, and flush.
         self.rows.raw().remove(NO_ROW)?;
         self.rows.raw().remove(NO_ROW)?;
         self.rows.raw().rotate_memtable_and_wait()?;

@@ -75,7 +75,7 @@ pub enum Effect {
         /// How many items at most.
         limit: u32,
     },
-    /// As `Commit`, with the stamp that the transaction has in all its partitions.
+    /// As `Commit`, with the commit timestamp that all of the transaction's partitions share.
     CommitAt {
         /// The transaction to commit.
         txn: TxnId,
@@ -86,10 +86,10 @@ pub enum Effect {
     SetTaps {
         /// All change consumers of the table.
         taps: Taps,
-        /// Later writes have no stamp below this.
+        /// A lower bound for the timestamps of later writes.
         clock_ms: u64,
     },
-    /// Removes some of the changes that no tap needs.
+    /// Trims some of the change log entries that no consumer needs.
     Release {
         /// For each consumer, the sequence number below which it needs no changes.
         taps: Vec<(TapId, Sequence)>,
@@ -105,7 +105,7 @@ pub struct WriteEffect {
     /// The stored item; none for a delete.
     pub(crate) image: Option<Bytes>,
     pub(crate) version: u64,
-    /// The partition's index definitions that this was evaluated with.
+    /// The revision of the partition's index definitions when the write was evaluated.
     pub(crate) revision: u32,
     pub(crate) old_bytes: Option<u32>,
     pub(crate) new_bytes: u32,
@@ -132,7 +132,7 @@ pub(crate) struct RowChange {
     pub(crate) index: u16,
     /// The index row to delete.
     pub(crate) gone: Option<Bytes>,
-    /// Whether the item, as it is afterwards, is put.
+    /// Whether the item's new image is written to the index.
     pub(crate) put: bool,
 }
 
@@ -178,7 +178,7 @@ impl OutboxEntry {
         self.image.is_none()
     }
 
-    /// About how many bytes it takes in a batch.
+    /// The entry's approximate encoded size.
     #[must_use]
     pub fn encoded_bytes(&self) -> usize {
         32 + self.row.0.len() + self.image.as_ref().map_or(0, |image| image.0.len())
@@ -216,7 +216,7 @@ pub enum Outcome {
     Ignored,
     /// A key is not in the range any more: the caller routes the request again.
     WrongPartition,
-    /// The indexes changed after it was evaluated: the caller evaluates again.
+    /// The indexes changed after the write was evaluated: the caller evaluates again.
     Stale,
     /// Not possible in this state: a locked item, a split outside the range, a fenced source.
     Refused,

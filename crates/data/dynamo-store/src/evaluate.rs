@@ -92,7 +92,7 @@ pub(crate) struct Evaluation<'a> {
     pub(crate) inner: &'a Inner,
     pub(crate) state: &'a State,
     pub(crate) now_ms: u64,
-    /// The transaction whose locks are no conflict.
+    /// The transaction being prepared, if any. Its own locks do not conflict with the write.
     pub(crate) own: Option<TxnId>,
     pub(crate) basis: Basis<'a>,
 }
@@ -294,7 +294,7 @@ impl Evaluation<'_> {
     ) -> WriteEffect {
         let spec = self.spec();
         let old_item = old.map(|record| &record.item);
-        // Above the version that is there, even when this clock is behind the one that wrote it.
+        // Keep the version above the stored one, even if this node's clock is behind that of the last writer.
         let version = (self.now_ms << 16).max(old.map_or(0, |record| record.version + 1));
         let mut rows = IndexRows {
             old: old_item,
@@ -367,7 +367,7 @@ impl From<ReadError> for WriteError {
     }
 }
 
-/// An item size; far below the limits of either type.
+/// Casts an item size to `i64`. Item sizes are far too small to overflow.
 fn signed(bytes: usize) -> i64 {
     i64::try_from(bytes).unwrap_or(i64::MAX)
 }

@@ -18,7 +18,7 @@ use crate::spec::ItemKey;
 pub(crate) struct Image {
     serial: u64,
     pub(crate) epoch: u64,
-    /// The index definitions that it was evaluated with.
+    /// The revision of the index definitions when the in-flight write was evaluated.
     pub(crate) revision: u32,
     /// The stored item; none when it will be gone.
     pub(crate) stored: Option<Bytes>,

@@ -14,7 +14,7 @@ use crate::record;
 use crate::spec::{PartitionKind, SourceId, position_of};
 use crate::work::Work;
 
-/// Entries that one trim removes at most; a sender trims more often than that many come together.
+/// Maximum outbox entries that one trim deletes. The sender trims before that many accumulate.
 const TRIM_MAX: usize = 65_536;
 
 /// A GSI partition's deduplication state for one base partition.
@@ -139,7 +139,8 @@ impl Work<'_> {
         Ok(Outcome::Applied)
     }
 
-    /// Applies an entry, unless the row is of a later write: after a split a source can send what another one sent.
+    /// Applies an outbox entry to the GSI, unless the row has a newer version. After a split, two base partitions may send the
+    /// same entry.
     fn take(&mut self, entry: OutboxEntry) -> Result<(), StoreError> {
         let row = layout::row(self.spec().table, Space::Items, &entry.row.0);
         if let Some(bytes) = self.get(&row)? {

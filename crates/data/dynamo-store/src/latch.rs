@@ -16,7 +16,7 @@ use crate::spec::ItemKey;
 /// The longest wait for all of a request's keys.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Others held the keys for too long.
+/// The error when waiting for key latches times out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the keys were held by other writers for too long")]
 pub struct LatchTimeout;

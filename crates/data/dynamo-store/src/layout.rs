@@ -115,7 +115,7 @@ pub(crate) fn positions(table: TableKey, kind: Space, range: HashRange) -> (Vec<
     (from, to)
 }
 
-/// The first key behind all that start with `prefix`, which is one of a row.
+/// The exclusive upper bound of all row keys that start with `prefix`.
 pub(crate) fn after(prefix: &[u8]) -> Vec<u8> {
     after_prefix(prefix).expect("no row starts with 255")
 }

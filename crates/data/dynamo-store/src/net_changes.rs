@@ -18,7 +18,7 @@ pub struct NetChanges {
 }
 
 impl NetChanges {
-    /// Begins with none, in a folder that the caller removes afterwards.
+    /// Creates an empty set of changes, in a folder that the caller removes afterwards.
     ///
     /// # Errors
     /// When the folder cannot be written.

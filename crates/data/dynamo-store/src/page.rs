@@ -16,7 +16,7 @@ use crate::spec::{PartitionKind, PartitionSpec};
 
 /// Bytes of a read unit.
 const UNIT_BYTES: u64 = 4_096;
-/// Rows of a page's first stretch, deleted or not.
+/// Rows, including tombstones, in the first chunk that a page scans. Later chunks are larger.
 const FIRST_STRETCH: usize = 128;
 
 /// Which rows are read.
@@ -24,7 +24,7 @@ const FIRST_STRETCH: usize = 128;
 pub enum IndexRef {
     /// The partition's own: a table's items, or a global index's rows.
     Table,
-    /// Those of a local index.
+    /// The rows of the LSI with this number.
     Local(u16),
 }
 
@@ -155,7 +155,7 @@ pub(crate) struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// Reads stretches of growing length, so that a page which fills soon pays little for the bound on deleted rows.
+    /// Reads one page, in chunks of growing size. So a page that fills quickly pays little for the check of the tombstone limit.
     pub(crate) fn page(&self, mut rows: Range<Vec<u8>>, forward: bool) -> Result<Page, ReadError> {
         let shared = &self.inner.shared;
         let mut page = Page::default();

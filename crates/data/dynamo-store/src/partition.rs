@@ -41,7 +41,7 @@ pub(crate) struct Described {
     pub(crate) revision: u32,
     /// Raised with each split.
     pub(crate) generation: u32,
-    /// Sources that the indexes must fence before they take entries from here.
+    /// Senders from before a split. GSIs must fence them off before they accept this partition's entries.
     pub(crate) fences: Vec<SourceId>,
 }
 
@@ -51,7 +51,7 @@ pub(crate) enum Status {
     Serving,
     /// A snapshot is being read; its rows are there in part.
     Loading,
-    /// The rows are being removed, or will be unless their seed is completed.
+    /// The partition is being deleted, or is being bulk loaded and will be deleted unless the load completes.
     Removing,
 }
 
@@ -134,7 +134,7 @@ pub(crate) struct Inner {
 /// How much a partition holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PartitionStats {
-    /// Items, or rows of an index. After a split about right: each side starts from what was measured.
+    /// The number of items or index rows. Approximate after a split, since each half starts from an earlier measurement.
     pub items: u64,
     /// Their bytes by DynamoDB's rules.
     pub bytes: u64,
@@ -153,7 +153,7 @@ pub struct ReadItem {
     pub version: u64,
     /// Its size by DynamoDB's rules.
     pub bytes: usize,
-    /// The transaction that holds it.
+    /// The transaction that has locked the item.
     pub locked: Option<TxnId>,
 }
 
@@ -192,7 +192,7 @@ impl Partition {
         self.inner.state().described.spec.clone()
     }
 
-    /// The name under which it sends index entries.
+    /// The id under which this partition sends entries to GSIs.
     #[must_use]
     pub fn source(&self) -> SourceId {
         SourceId {
@@ -214,7 +214,7 @@ impl Partition {
         self.inner.state().spec().range.contains(key.position())
     }
 
-    /// Raised with each change of the indexes.
+    /// The revision of the index definitions, incremented whenever they change.
     #[must_use]
     pub fn revision(&self) -> u32 {
         self.inner.state().described.revision
@@ -235,7 +235,7 @@ impl Partition {
         self.inner.state().head.status == Status::Loading
     }
 
-    /// How much it holds.
+    /// The partition's item count, size, outbox length and lock count.
     #[must_use]
     pub fn stats(&self) -> PartitionStats {
         let state = self.inner.state();
@@ -365,7 +365,7 @@ impl Inner {
         Ok(())
     }
 
-    /// The state, when there is one to read.
+    /// The partition's state, or an error if it cannot serve reads.
     pub(crate) fn serving(&self) -> Result<Arc<State>, StoreError> {
         self.check_poison()?;
         let state = self.state();

@@ -23,7 +23,7 @@ pub struct TxnId(pub u128);
 pub struct SourceId {
     /// The partition.
     pub partition: PartitionId,
-    /// How often it was split, itself and its ancestors.
+    /// The number of splits that the partition and its ancestors have undergone.
     pub generation: u32,
 }
 

@@ -113,7 +113,7 @@ impl Work<'_> {
             return Ok(Outcome::Refused);
         }
         if self.get(&layout::spec_row(right))?.is_some() {
-            // No partition is made where another one is, so this one is not where the log thinks that it is.
+            // Partition ids are never reused, so an existing one means that this store disagrees with the Raft log.
             return Err(StoreError::Exists);
         }
         let mut left = Described::clone(&self.described);

@@ -123,7 +123,7 @@ impl Store {
     /// The partition, when this node has a replica of it.
     ///
     /// # Errors
-    /// None at present; a partition may have to be read.
+    /// Never fails.
     pub fn partition(&self, id: PartitionId) -> Result<Option<Partition>, StoreError> {
         Ok(self.registry.partitions().get(&id).cloned())
     }

@@ -106,7 +106,8 @@ impl EngineAccount {
             uid: owners::IDS.start,
             ..self.clone()
         };
-        // A folder above may let the shared account through as its owner, and nobody else.
+        // Per-resource uids work only if they can reach the node's folder. An ancestor folder may admit only its owner, the
+        // shared account.
         confinement.mechanisms.accounts &=
             self.switches && resource.can_reach(&confinement.node).is_ok();
         self.confinement.insert(Arc::new(confinement)).mechanisms
@@ -143,7 +144,7 @@ impl EngineAccount {
         self.confinement()?.home_of(path)
     }
 
-    /// Gives the member's folder in which a path lies to its account, if another one has it: as after an upgrade.
+    /// Changes the owner of the member folder that contains `path` to that member's account, if it differs, as after an upgrade.
     pub fn adopt(&self, path: &Path) -> io::Result<()> {
         match self.home_of(path).zip(self.of(path).ids()) {
             Some((home, owner)) => owners::adopt(home, owner),
@@ -224,7 +225,7 @@ impl EngineAccount {
         let failed = || EngineError::io(format!("make the folder {}", path.display()));
         make_open_dir(path).map_err(failed())?;
         self.adopt(path).map_err(failed())?;
-        // Resources pass through the folder that holds their own.
+        // Per-resource accounts need group permission to traverse the parent of their own folders.
         let holds_homes = self
             .confinement()
             .is_some_and(|of| of.mechanisms.accounts && path.parent() == Some(&of.node));
@@ -324,8 +325,8 @@ fn lookup(
     })
 }
 
-/// Enters a resource's account into the host's user database, for an engine without mounts of its own. Programs ask for
-/// their user's name.
+/// Adds a resource's account to the host's user database, for an engine without a mount namespace. Engines look up their own user
+/// name.
 pub(crate) fn register(uid: u32, gid: u32) -> Result<(), EngineError> {
     // The lastlog file has a slot for each uid, and would appear to be hundreds of gigabytes.
     let options = [

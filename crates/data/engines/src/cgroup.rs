@@ -65,7 +65,7 @@ fn apply(parent: &Path, leaf: &Path, limits: &Limits) -> Result<(), Unlimited> {
         return Ok(());
     }
     parent::enable(parent)?;
-    // The group may be one that an earlier engine left, with other limits.
+    // Reset the limit: an earlier engine may have left this cgroup with another value.
     fs::write(leaf.join("memory.high"), "max")?;
     if let Some(cpu) = limits.cpu {
         fs::write(leaf.join("cpu.max"), cpu_max(cpu))?;

@@ -26,11 +26,11 @@ pub struct TableSpec {
 /// How a table is compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableKind {
-    /// A snapshot covers it.
+    /// The table can be read consistently under a snapshot.
     Transactional,
-    /// It must be locked while it is read.
+    /// The table must be locked while it is read.
     Nontransactional,
-    /// Its rows are not replicated.
+    /// A materialized view, whose rows are not replicated.
     MaterializedView,
 }
 
@@ -49,7 +49,7 @@ pub struct SequenceValue {
 pub struct Subscription<'a> {
     /// The blue writer.
     pub source: SocketAddr,
-    /// Where the copy left the blue side's log.
+    /// The position in the blue side's log at which the green copy diverged.
     pub fork: &'a Position,
     /// The green side's resource id.
     pub owner: &'a str,
@@ -63,7 +63,7 @@ pub type PendingChecksum = Boxed<'static, Result<String, EngineError>>;
 /// A running server. Every operation can be repeated.
 #[async_trait]
 pub trait Cutover: Send + Sync {
-    /// The end of what it has written, or has replayed as a replica.
+    /// The server's log position: written so far, or replayed so far on a replica.
     async fn position(&self) -> Result<Position, EngineError>;
 
     /// How much log lies in `position` and not in `other`, with its unit; none if there is none.
@@ -75,7 +75,7 @@ pub trait Cutover: Send + Sync {
     /// Sentences about everything that logical replication from this server would miss.
     async fn obstacles(&self, master_user: &str) -> Result<Vec<String>, EngineError>;
 
-    /// Keeps its changes for a subscriber from here on.
+    /// Makes the server retain its changes from here on, for a logical replication subscriber.
     async fn publish(&self, master_user: &str) -> Result<(), EngineError>;
 
     /// A position after every commit so far, which a subscriber will reach.
@@ -96,7 +96,7 @@ pub trait Cutover: Send + Sync {
     /// Removes what `publish` and `subscribe` created.
     async fn unlink(&self) -> Result<(), EngineError>;
 
-    /// Disconnects the clients of a server that was closed by its parameters. True once none can write.
+    /// Disconnects the clients of a server whose parameters already block writes. True once no client can write.
     async fn exclude_clients(&self) -> Result<bool, EngineError>;
 
     /// The users' tables.

@@ -20,7 +20,7 @@ pub enum RedisFlavour {
 /// A Redis or Valkey server that is also able to be a Sentinel.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RedisInstall {
-    /// Which one it is.
+    /// Whether the server is Redis or Valkey.
     pub flavour: RedisFlavour,
     /// As in `7.0.15`.
     pub version: String,
@@ -31,7 +31,7 @@ pub struct RedisInstall {
 }
 
 impl RedisInstall {
-    /// Whether it has the setting `availability-zone`, which it passes on to clients.
+    /// Whether this server version has the setting `availability-zone`, which it reports to clients.
     #[must_use]
     pub fn tells_zone(&self) -> bool {
         self.flavour == RedisFlavour::Valkey && numbers(&self.version) >= vec![8, 1]
@@ -49,7 +49,7 @@ pub struct MemcachedInstall {
     pub(crate) place: Place,
 }
 
-/// Where roots have these programs: Debian's packages and most images.
+/// The folders of an engine root that are searched for cache servers. They cover Debian's packages and most images.
 const ROOT_BINS: [&str; 4] = [
     "/usr/bin",
     "/usr/local/bin",
@@ -75,7 +75,7 @@ impl RedisInstall {
         Ok(RedisInstall::among(&Place::within(root), programs))
     }
 
-    /// Why programs of a root are not among those of [`RedisInstall::open_in`]: one sentence each.
+    /// Explains, one sentence each, why [`RedisInstall::open_in`] skipped programs of an engine root.
     ///
     /// # Errors
     /// As `open_in`.
@@ -87,13 +87,13 @@ impl RedisInstall {
             .collect())
     }
 
-    /// The root that it lies in; none when it lies on the host.
+    /// The engine root (unpacked image) that contains the program; none if it is installed on the host.
     #[must_use]
     pub fn root(&self) -> Option<&EngineRoot> {
         self.place.root()
     }
 
-    /// The module with JSON commands that is installed beside it, if any.
+    /// The module with JSON commands that is installed beside the server, if any.
     #[must_use]
     pub fn json_module(&self) -> Option<PathBuf> {
         let folder = match self.flavour {
@@ -156,7 +156,7 @@ impl MemcachedInstall {
         Ok(MemcachedInstall::among(&Place::within(root), programs))
     }
 
-    /// The root that it lies in; none when it lies on the host.
+    /// The engine root (unpacked image) that contains the program; none if it is installed on the host.
     #[must_use]
     pub fn root(&self) -> Option<&EngineRoot> {
         self.place.root()

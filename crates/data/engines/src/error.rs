@@ -57,7 +57,7 @@ pub enum EngineError {
         /// Debian's package.
         package: String,
     },
-    /// A root has no engine that can be run.
+    /// An engine root (unpacked image) contains no runnable engine.
     #[error("`{root}` is not a usable root for engines: {why}")]
     Root {
         /// The root's folder.
@@ -246,7 +246,7 @@ impl EngineError {
     }
 }
 
-/// The last line of a log in which PostgreSQL or MariaDB says why it ends, from that word on.
+/// Extracts the last fatal message from a PostgreSQL or MariaDB log, starting at its severity keyword.
 fn last_reason(log: &str) -> Option<String> {
     let reason = |line: &str| {
         let mut marks = ["PANIC:", "FATAL:", "[ERROR]"].into_iter();

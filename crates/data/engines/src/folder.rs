@@ -161,8 +161,7 @@ impl EngineFolder {
         self.prepare_socket(account)
     }
 
-    /// The socket's folder may have been swept away with `/run` or `/tmp` since; made at each
-    /// start.
+    /// Creates the socket's folder. This runs at each start, because `/run` or `/tmp` may have been cleaned since the last one.
     pub fn prepare_socket(&self, account: &EngineAccount) -> Result<(), EngineError> {
         let base = self.socket.parent().unwrap_or(Path::new("/"));
         let failed = || EngineError::io(format!("create the socket folder {}", base.display()));
@@ -220,8 +219,7 @@ pub(crate) fn socket_base(account: &EngineAccount) -> PathBuf {
     }
 }
 
-/// FNV-1a, 64 bits: the same on every machine and in every version, which is all that is asked of
-/// it.
+/// 64-bit FNV-1a, chosen only because it is stable across machines and releases.
 pub fn fnv1a(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)

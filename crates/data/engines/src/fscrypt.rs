@@ -16,7 +16,8 @@ const GET_POLICY: u32 = 0xC009_6616;
 const ADD_KEY: u32 = 0xC050_6617;
 pub(crate) const REMOVE_KEY: u32 = 0xC040_6618;
 
-/// Version 2, AES-256-XTS for contents, AES-256-CTS for names, which are padded to 32 bytes. The key's identifier follows.
+/// The fixed start of an fscrypt policy: version 2, AES-256-XTS for contents, AES-256-CTS for names, which are padded to 32
+/// bytes. The key's identifier follows.
 const POLICY_HEAD: [u8; 8] = [2, 1, 4, 3, 0, 0, 0, 0];
 const POLICY_BYTES: usize = 24;
 /// Says that a key is named by its identifier.
@@ -33,7 +34,7 @@ pub type FolderKey = [u8; 64];
 pub enum FolderEncryption {
     /// Everything in it is encrypted.
     Encrypted,
-    /// It is not encrypted, though its file system can encrypt an empty folder.
+    /// The folder is not encrypted, though its file system can encrypt an empty folder.
     Plain,
     /// Its file system or the kernel cannot encrypt.
     Unsupported,

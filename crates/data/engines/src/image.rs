@@ -76,12 +76,13 @@ pub fn open_tar(file: &Path) -> io::Result<impl Read + use<>> {
 pub fn hand_over(folder: &Path, account: &EngineAccount) -> Result<(), EngineError> {
     refuse_links(folder).map_err(EngineError::io(format!("take over {}", folder.display())))?;
     account.chown_tree(folder)?;
-    // The folder itself has the mode of the one that was packed.
+    // Reset the folder's mode, which unpacking took from the archived folder.
     account.make_private_dir(folder)?;
     durable::sync_below(folder).map_err(EngineError::io(format!("sync {}", folder.display())))
 }
 
-/// A backup holds whatever its engine sent. A link in it would lead this process out of the folder later.
+/// Rejects a restored folder that contains symlinks. A backup's content is untrusted, and a link could later redirect this
+/// process out of the folder.
 fn refuse_links(folder: &Path) -> io::Result<()> {
     let mut waiting = vec![folder.to_path_buf()];
     while let Some(folder) = waiting.pop() {

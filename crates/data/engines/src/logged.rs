@@ -55,7 +55,7 @@ pub struct WalPlace {
 /// A position in one member's binlog.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BinlogPlace {
-    /// The copy's name.
+    /// The name of the database copy that wrote the binlog. Each copy has a binlog of its own.
     pub copy: String,
     /// The log's file.
     pub file: String,

@@ -36,7 +36,8 @@ impl LogTail {
         Ok((file, tail))
     }
 
-    /// The folder belongs to the engine's account: a link in it must not lead root elsewhere.
+    /// Opens or creates the log without following symlinks: the engine's account owns the folder, and could redirect a node that
+    /// runs as root.
     fn create(path: &Path, account: &EngineAccount) -> io::Result<File> {
         let file = OpenOptions::new()
             .append(true)

@@ -53,7 +53,7 @@ pub struct MemcachedConfig {
     pub connections_max: u64,
     /// Arguments that parameter groups ask for.
     pub arguments: Vec<String>,
-    /// Whether a front listens in its place. The server itself then has only a Unix socket.
+    /// Whether our proxy (the front) listens on the server's port. The server itself then has only a Unix socket.
     pub is_fronted: bool,
 }
 

@@ -12,7 +12,7 @@ use crate::account::make_open_dir;
 /// Paths whose failure was already logged.
 static COMPLAINTS: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
-/// Everybody may read it; only the node's own account may write there, as servers run what is in it.
+/// Creates the modules folder. It is world-readable, but only the node's account may write it, since servers execute its files.
 pub fn make_folder(folder: &Path) -> io::Result<()> {
     make_open_dir(folder)?;
     fs::set_permissions(folder, fs::Permissions::from_mode(0o755))

@@ -15,7 +15,7 @@ use crate::error::EngineError;
 use crate::process::blocking;
 
 const PAUSE: Duration = Duration::from_millis(20);
-/// Smaller growth is not worth a sync of its own.
+/// A file is fsynced again only after it has grown by this many bytes.
 const STEP_BYTES: u64 = 4 << 20;
 const FREED_BYTES: u64 = 64 << 20;
 
@@ -42,7 +42,7 @@ async fn keep_syncing(folder: &Path) -> io::Result<Infallible> {
     }
 }
 
-/// A file that is not there yet, or was renamed meanwhile, is left for the next round.
+/// Fsyncs the files that have grown enough since their last fsync. A missing or renamed file waits for the next round.
 fn sync_grown(folder: &Path, synced: &mut Synced) -> io::Result<()> {
     let mut walk = || {
         for entry in fs::read_dir(folder)? {
@@ -52,7 +52,7 @@ fn sync_grown(folder: &Path, synced: &mut Synced) -> io::Result<()> {
             if found.is_dir() {
                 sync_grown(&path, synced)?;
             } else if found.len() >= synced.get(&path).unwrap_or(&0) + STEP_BYTES {
-                // The folder belongs to the engines' account.
+                // The engine's account owns the folder, so do not follow a symlink or block on a FIFO.
                 let flags = OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK;
                 File::options()
                     .read(true)
@@ -85,7 +85,7 @@ pub fn truncate_gradually(folder: &Path) -> io::Result<()> {
                 .write(true)
                 .custom_flags(OFlag::O_NOFOLLOW.bits())
                 .open(entry.path())?;
-            // The copy shares files of the binary log with its server.
+            // Never truncate a hard-linked file: the copy shares binlog files with its running server.
             let steps = if file.metadata()?.nlink() == 1 {
                 found.len() / FREED_BYTES
             } else {

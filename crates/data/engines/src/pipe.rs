@@ -19,7 +19,8 @@ const PIPE_BYTES: i32 = 1 << 20;
 #[derive(Debug)]
 pub struct BackupPipe {
     path: PathBuf,
-    /// Keeps the reader from seeing an end before the tool has opened the pipe, and gives it one if the tool never does.
+    /// A write handle that we hold open. It keeps the reader from seeing EOF before the backup tool opens the pipe, and dropping
+    /// it gives EOF if the tool never does.
     _open: File,
 }
 
@@ -34,7 +35,7 @@ impl BackupPipe {
             nix::unistd::mkfifo(&path, Mode::S_IRUSR | Mode::S_IWUSR)?;
             account.chown(&path)?;
             let mut options = File::options();
-            // The folder belongs to the engines' account.
+            // The engine's account owns the folder, so do not follow a symlink.
             options.read(true).custom_flags(OFlag::O_NOFOLLOW.bits());
             Ok((
                 options.clone().write(true).open(&path)?,
@@ -50,7 +51,7 @@ impl BackupPipe {
 
     /// The command prefix that redirects a command's output into this pipe.
     pub fn redirection(&self) -> Vec<OsString> {
-        // The shell sends the output to its first word.
+        // The shell redirects the command's output to the path in `$0`.
         let shell = ["/bin/sh", "-c", "exec \"$@\" >\"$0\""].map(OsString::from);
         shell
             .into_iter()

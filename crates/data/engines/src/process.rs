@@ -74,13 +74,13 @@ pub struct Launch<'a> {
     pub log: PathBuf,
     /// Its resource limits.
     pub limits: &'a Limits,
-    /// The guard kills it at this deadline, unless the lease is renewed.
+    /// The guard kills the engine at this deadline, unless the lease is renewed.
     pub lease: Option<Deadline>,
     /// Where it is to listen.
     pub listen: SocketAddr,
     /// The signal for a graceful shutdown.
     pub stop: Signal,
-    /// The file system that it sees.
+    /// The file system that the engine sees.
     pub view: MountView,
 }
 
@@ -183,7 +183,7 @@ impl EngineProcess {
         self.unlimited.as_ref()
     }
 
-    /// Gives it another share of processors and memory, where limits apply.
+    /// Changes the engine's CPU and memory limits, where cgroups enforce them.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -196,7 +196,7 @@ impl EngineProcess {
             .map_err(EngineError::io("change the engine's limits"))
     }
 
-    /// Measures its processes.
+    /// Measures the CPU time and memory of the engine's processes.
     ///
     /// # Errors
     /// [`EngineError::NotRunning`], [`EngineError::Io`].
@@ -274,8 +274,8 @@ impl EngineProcess {
         self.log.read()
     }
 
-    /// The most telling error for an end before the engine served. Callers take [`EngineError::ExitedEarly`] for a
-    /// verdict on its parameters or its data, so an engine that its guard has ended is only not running.
+    /// Chooses the error for an engine that exited before serving. Callers blame [`EngineError::ExitedEarly`] on parameters or
+    /// data, so an engine that its guard killed is reported only as not running.
     pub fn explain_end(&self, kind: &ExitKind) -> EngineError {
         match kind {
             ExitKind::Crashed { .. } | ExitKind::NoSpace(_) => {

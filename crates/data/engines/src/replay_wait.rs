@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// A wait that users cause, and can end.
+/// A reason why a replica's replay is waiting. Users cause these waits, and can end them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReplayWait {
     /// A session on the follower has a lock or a snapshot that the change conflicts with.

@@ -28,22 +28,22 @@ pub struct UserSession {
 /// A session's wait event at the time of a sample.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Wait {
-    /// It runs, or waits for a processor.
+    /// The session is running, or waiting for a CPU.
     #[default]
     Cpu,
     /// It waits for its client's next statement.
     Idle,
     /// Its commit waits for the standby's acknowledgement.
     Standby,
-    /// A backup holds it up.
+    /// A backup blocks the session.
     Backup,
-    /// Its commit waits for the log to be durable. With the engine's name for that.
+    /// The session's commit waits for the log's fsync. Holds the engine's name for that wait event.
     LogSync(String),
     /// The engine's own name, as `TYPE:EVENT`.
     Other(String),
 }
 
-/// A connection of the administrator that is used for nothing else.
+/// A dedicated administrator connection that lists and terminates users' sessions.
 #[async_trait]
 pub trait SessionMonitor: Send + Sync {
     /// Lists the current sessions. Finding their blockers takes the engine's lock tables, so samples go without.

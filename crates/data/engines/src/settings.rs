@@ -18,9 +18,9 @@ pub enum SettingContext {
 pub enum SettingType {
     /// On or off.
     Bool,
-    /// One of its words.
+    /// One value from a fixed list.
     Enum,
-    /// Some of its words, with commas between them.
+    /// A comma-separated subset of a fixed list.
     Set,
     /// A whole number.
     Integer,

@@ -15,7 +15,7 @@ use crate::{
 /// How a server is to stop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StopMode {
-    /// Roll open transactions back, write a checkpoint, let followers have all of the log.
+    /// Roll back open transactions, write a checkpoint, and send replicas the rest of the log.
     Fast,
     /// At once; the next start recovers.
     Immediate,
@@ -41,7 +41,7 @@ pub struct Activity {
     pub blocked: f64,
     /// Reads and writes that wait for the disk.
     pub disk_queue: f64,
-    /// Rises when a user begins a session. It may dip while the administrator begins one.
+    /// The cumulative count of users' sessions. It may dip briefly while the administrator connects.
     pub sessions: f64,
     /// The total of deadlocks.
     pub deadlocks: Option<f64>,
@@ -55,9 +55,9 @@ pub struct Activity {
     pub writes: Option<f64>,
     /// The writes that were timed.
     pub write_time: Option<IoTime>,
-    /// The total from all connections.
+    /// Total bytes received over all connections.
     pub received_bytes: Option<f64>,
-    /// The total to all connections.
+    /// Total bytes sent over all connections.
     pub sent_bytes: Option<f64>,
     /// The size of a page.
     pub page_bytes: f64,
@@ -112,7 +112,7 @@ pub trait SqlServer: Any + Send + Sync {
     /// Stops the server.
     async fn stop(&self, mode: StopMode, within: Duration) -> Result<ExitKind, EngineError>;
 
-    /// Has it read its certificates again. Open connections go on.
+    /// Makes the server reload its TLS certificates. Open connections are unaffected.
     async fn reload_certificates(&self) -> Result<(), EngineError>;
 
     /// Reports which parameters are pending a restart, refused, or without effect.
@@ -130,7 +130,7 @@ pub trait SqlServer: Any + Send + Sync {
     /// Whether no client's cancel request can end a commit's wait for the standby.
     fn guards_commits(&self) -> bool;
 
-    /// Hands on a client's cancel request where it does no harm. True if it did.
+    /// Forwards a client's cancel request to the server, if that is safe. True if it was forwarded.
     async fn cancel(&self, packet: &[u8]) -> Result<bool, EngineError>;
 
     /// Reads its statistics.
@@ -161,19 +161,20 @@ pub trait SqlServer: Any + Send + Sync {
         within: Duration,
     ) -> Result<(), EngineError>;
 
-    /// Returns once no commit waits for a standby any more.
+    /// Turns synchronous replication off, and returns once no commit waits for a standby.
     async fn go_on_alone(&self, within: Duration) -> Result<(), EngineError>;
 
-    /// Has a primary that was replaced by plan cut off its replicas, and send its standby the rest. The caller ends it.
+    /// After a planned failover, makes the old primary disconnect its replicas and send its remaining log to the standby. The
+    /// caller then ends the server.
     async fn send_rest(&self, within: Duration) -> Result<(), EngineError>;
 
     /// A warning for CDC clients, after a failover; none if they go on as they were.
     async fn warning_for_log_readers(&self) -> Result<Option<&'static str>, EngineError>;
 
-    /// Gathers the planner's statistics that a major upgrade has left behind.
+    /// Rebuilds the planner's statistics, which a major upgrade does not carry over.
     async fn gather_statistics(&self) -> Result<(), EngineError>;
 
-    /// Checksums of its tables, beginning where the last ones ended.
+    /// Computes table checksums, resuming where the previous run stopped.
     async fn checksums(
         &self,
         from: Option<Rotation>,
@@ -183,7 +184,8 @@ pub trait SqlServer: Any + Send + Sync {
     /// A text that changes whenever a transaction ends. `copy` names the copy that the server runs on.
     async fn ended(&self, copy: &str) -> Result<String, EngineError>;
 
-    /// A log position up to which everything is on disk, and the text of [`SqlServer::ended`] until something ends beyond it.
+    /// Returns a durable log position, and the value that [`SqlServer::ended`] keeps returning until a transaction ends after
+    /// that position.
     async fn mark(&self, copy: &str) -> Result<(LogPlace, String), EngineError>;
 
     /// About `bytes_max` of the log between two positions.
@@ -194,10 +196,10 @@ pub trait SqlServer: Any + Send + Sync {
         bytes_max: u64,
     ) -> Result<Logged<LogPlace>, EngineError>;
 
-    /// Lets it remove the log that is archived.
+    /// Allows the server to delete its WAL or binlog up to the archived position.
     async fn release_archived(&self, archived: &LogPlace) -> Result<(), EngineError>;
 
-    /// How much log it keeps for an archive that reaches up to `archived`.
+    /// Bytes of WAL or binlog that the server retains because archiving has only reached `archived`.
     fn unarchived_bytes(&self, archived: &LogPlace, end: &LogPlace) -> Result<u64, EngineError>;
 }
 
@@ -210,6 +212,6 @@ pub trait UpgradeTool: Send + Sync {
     /// The last step before the server is stopped.
     async fn before_stop(&self) -> Result<(), EngineError>;
 
-    /// Fills the copy from the data, on which no server runs any more.
+    /// Upgrades the stopped server's data into the new copy.
     async fn bring_over(&self) -> Result<(), EngineError>;
 }

@@ -114,8 +114,8 @@ fn processes_in(named: &Path) -> Vec<Pid> {
         .collect()
 }
 
-/// Whether a process that works in a folder called `data` sees another one there than we do: containers that share their
-/// process ids have the same paths. A folder that cannot be read counts as ours, as a mount is one whose server has died.
+/// Whether a process's `data` path is a different folder from ours, as in another container that shares our PID namespace. An
+/// unreadable folder counts as ours: it may be a FUSE mount whose server has died.
 fn is_elsewhere(process: &Path, data: &Path) -> bool {
     let mounts = |process: &Path| fs::read_link(process.join("ns/mnt")).ok();
     if mounts(process) == mounts(Path::new("/proc/self")) {

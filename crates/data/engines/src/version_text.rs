@@ -6,7 +6,7 @@ use std::process::Command;
 /// Attempts to run the program. A kill says nothing about the installation: the OOM killer may pick any process.
 const TRIES: usize = 5;
 
-/// Runs the command to its end. One that fails and prints nothing fails with its complaint.
+/// Runs the command and returns its output. If it fails without any, the error carries its stderr.
 pub fn said_by(command: &mut Command) -> io::Result<String> {
     let mut tries = 0;
     loop {

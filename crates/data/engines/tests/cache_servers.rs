@@ -146,7 +146,7 @@ async fn a_replica_follows_refuses_writes_takes_over_by_hand_and_keeps_its_data(
         "{unknown}"
     );
     first.set_config("maxmemory", "32mb").await.unwrap();
-    // A hand-over loses nothing and turns the roles.
+    // A planned failover swaps the roles without losing writes.
     let within = Duration::from_secs(10);
     until("the hand-over begins", async || {
         // The primary considers a replica online shortly after the link is up.
@@ -402,7 +402,7 @@ async fn memcached_answers_and_ends_with_its_owner() {
     server.remove_all().unwrap();
 }
 
-/// As an agent has it once the primary is known to be gone.
+/// Monitors a primary with the short down-after timeout that an agent sets once the primary is known to be gone.
 async fn watch_impatiently(sentinel: &RunningSentinel, watching: &Watching) {
     let client = sentinel.client();
     client.watch(watching).await.unwrap();

@@ -16,9 +16,9 @@ use crate::error::ImageError;
 use crate::unpack::{Image, Layer};
 
 const INDEX: &str = "index.json";
-/// Lists and manifests take a few kilobytes.
+/// Maximum size of an image index or manifest. Real ones take a few kilobytes.
 const LIST_BYTES_MAX: u64 = 4 << 20;
-/// A list may name lists, as one of several processors' images within that of the archive.
+/// Maximum nesting of image indexes. An archive's index may point to a multi-architecture index.
 const DEPTH_MAX: u32 = 3;
 /// The annotations that hold an image's name: Docker's, then the standard one.
 const NAMES: [&str; 2] = [
@@ -108,7 +108,7 @@ impl Contents<'_> {
         self.place(&format!("blobs/sha256/{}", hex_of(digest)?))
     }
 
-    /// A list, a manifest or a configuration.
+    /// Reads an image index, manifest or configuration from the archive by its digest.
     fn document(&self, digest: &str) -> Result<Vec<u8>, ImageError> {
         let (at, length) = self.blob(digest)?;
         let bytes = self.bytes(at, length)?;
@@ -116,7 +116,7 @@ impl Contents<'_> {
         Ok(bytes)
     }
 
-    /// Adds the images of a list that are for this host's processor, and says for which others there are some.
+    /// Collects an index's images for this host's architecture, and notes which other architectures it offers.
     fn collect(
         &self,
         list: &[u8],
@@ -132,7 +132,7 @@ impl Contents<'_> {
             let name = name.map_or(above, String::as_str);
             let is_list = [IMAGE_MANIFEST_LIST_MEDIA_TYPE, OCI_IMAGE_INDEX_MEDIA_TYPE]
                 .contains(&entry.media_type.as_str());
-            // Others than this host's may be named and not be there.
+            // An index may list images for other architectures that the archive does not contain.
             let is_there = self.blob(&entry.digest).is_ok();
             if is_list && is_there && depth > 0 {
                 let list = self.document(&entry.digest)?;

@@ -100,7 +100,7 @@ struct Download<'a> {
     image: &'a Reference,
     described: &'a OciDescriptor,
     layer: &'a Layer,
-    /// How much of it is in the file.
+    /// Bytes of the layer downloaded so far.
     bytes: u64,
 }
 
@@ -116,7 +116,7 @@ impl Download<'_> {
             if self.bytes > bytes_most {
                 (tries, bytes_most) = (Tries::default(), self.bytes);
             }
-            // With all bytes here, it is their digest that is wrong.
+            // An error after the last byte means a digest mismatch, which resuming cannot fix.
             if self.bytes >= self.layer.size || !tries.goes_on(&error).await {
                 return Err(refusal(self.image, &error));
             }
@@ -124,7 +124,7 @@ impl Download<'_> {
         file.flush().await.map_err(self.unwritten())
     }
 
-    /// One request. The outer error is this host's, the inner one the registry's.
+    /// Requests the rest of the layer once. The outer error is a local one, and the inner one comes from the registry.
     async fn fetch_rest(
         &mut self,
         file: &mut File,
@@ -146,7 +146,7 @@ impl Download<'_> {
         };
         let mut stream = match answer {
             Ok(BlobResponse::Partial(stream)) => stream,
-            // A registry without ranges begins anew.
+            // The registry ignored the range request, so the download restarts from the beginning.
             Ok(BlobResponse::Full(stream)) => {
                 self.bytes = 0;
                 file.rewind().await.map_err(self.unwritten())?;
@@ -214,7 +214,7 @@ fn reference(registry: &Registry, name: &str) -> Result<Reference, ImageError> {
         })
 }
 
-/// A registry on this very host needs no certificate, as with other programs that fetch images.
+/// Chooses HTTP or HTTPS. A registry on localhost needs no certificate, as with other image tools.
 fn protocol(registry: &str) -> ClientProtocol {
     let host = registry.rsplit_once(':').map_or(registry, |(host, _)| host);
     let address = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();

@@ -22,17 +22,17 @@ const OPAQUE: &str = ".wh..wh..opq";
 /// How many links may be on the way to an entry, as in Linux.
 const LINKS_MAX: usize = 40;
 
-/// The folder, and what is left to be done in it.
+/// The folder into which layers are unpacked, with the state of the unpacking.
 pub(crate) struct Tree {
     root: PathBuf,
-    /// Folders get their permissions in the end: some would not let their owner write.
+    /// Folder permissions, applied only after the last layer, since some would forbid writing.
     modes: BTreeMap<PathBuf, u32>,
     /// Paths that the current layer has added.
     fresh: BTreeSet<PathBuf>,
 }
 
 impl Tree {
-    /// An empty one.
+    /// Creates the empty folder to unpack layers into.
     pub(crate) fn make(root: &Path) -> Result<Tree, ImageError> {
         make_folder(root).map_err(ImageError::io(format!("make {}", root.display())))?;
         Ok(Tree {
@@ -63,7 +63,7 @@ impl Tree {
     fn add(&mut self, mut entry: Entry<'_, impl Read>, named: &Path) -> io::Result<()> {
         let path = inside(named)?;
         let Some(name) = path.file_name().and_then(OsStr::to_str).map(str::to_owned) else {
-            // The root itself, or a name that is no text, which no engine has.
+            // Skip the root itself, and names that are not UTF-8, which no engine needs.
             return Ok(());
         };
         let path = self.follow(&path)?;
@@ -71,7 +71,7 @@ impl Tree {
             return self.remove_older(path.parent().unwrap_or(Path::new("")));
         }
         if let Some(hidden) = name.strip_prefix(WHITEOUT) {
-            // `..` would be the folder above.
+            // Reject a whiteout of `..`, which would delete the parent folder.
             if !matches!(
                 Path::new(hidden).components().next(),
                 Some(Component::Normal(_))
@@ -176,7 +176,7 @@ impl Tree {
         for (path, mode) in self.modes.iter().rev() {
             let path = self.root.join(path);
             let failed = || ImageError::io(format!("finish {}", path.display()));
-            // A later layer may have taken it away, or put something else there.
+            // A later layer may have deleted the folder, or replaced it with another kind of entry.
             if inspect(&path)
                 .map_err(failed())?
                 .is_some_and(|found| found.is_dir())
@@ -233,7 +233,7 @@ fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Engines run as another account: everybody may pass, whatever the umask.
+/// Creates a folder that everyone may traverse, whatever the umask, because engines run as another account.
 fn make_folder(path: &Path) -> io::Result<()> {
     fs::create_dir(path)?;
     fs::set_permissions(path, fs::Permissions::from_mode(0o755))

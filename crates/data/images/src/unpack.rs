@@ -37,18 +37,18 @@ pub enum Progress {
     Fetched {
         /// The layer, from 1 on.
         layer: usize,
-        /// How many there are.
+        /// The number of layers.
         of: usize,
         /// Its bytes so far.
         bytes: u64,
-        /// All its bytes.
+        /// The layer's total size in bytes.
         size: u64,
     },
     /// A layer begins to be unpacked.
     Unpacking {
         /// The layer, from 1 on.
         layer: usize,
-        /// How many there are.
+        /// The number of layers.
         of: usize,
     },
 }
@@ -100,7 +100,7 @@ pub fn unpack(
             },
             _ => tree.apply(&mut bytes),
         };
-        // A digest that is wrong explains everything else.
+        // Report a digest mismatch first: it is the root cause of any unpacking error.
         bytes.finish(&layer.digest)?;
         unpacked?;
     }

@@ -41,7 +41,7 @@ const MYSQL_MORE_PRIVILEGES: [&str; 11] = [
     "ALLOW_NONEXISTENT_DEFINER",
 ];
 
-/// From MariaDB 11.3 on, `GRANT ALL` on a database includes this one.
+/// A further master user privilege, which `GRANT ALL` on a database includes from MariaDB 11.3 on.
 const MARIADB_MORE_PRIVILEGES: [&str; 1] = ["SHOW CREATE ROUTINE"];
 /// MySQL's role with the master user's privileges, by which it makes other administrators.
 const SUPERUSER_ROLE: &str = "rds_superuser_role";
@@ -66,7 +66,7 @@ pub struct Bootstrap {
 pub async fn bootstrap(server: &RunningMysql, want: &Bootstrap) -> Result<(), EngineError> {
     let run = |doing: &'static str, sql: String| async move { server.run(doing, &sql).await };
     if server.flavour() == Flavour::Mariadb {
-        // Those that `mariadb-install-db` makes: the administrator stands in their place.
+        // Remove the local accounts that `mariadb-install-db` creates. Our administrator account replaces them.
         let doing = "remove the initial accounts";
         let shut = "DELETE FROM mysql.global_priv WHERE Host IN ('localhost', '127.0.0.1', '::1') \
                     AND User NOT IN ('mariadb.sys', 'rdsadmin')";
@@ -91,7 +91,7 @@ pub async fn bootstrap(server: &RunningMysql, want: &Bootstrap) -> Result<(), En
         run("create the initial database", sql).await?;
     }
     if let Err(error) = load_time_zones(server).await {
-        // As where a parameter allows short statements only. The server's next start tries again.
+        // Loading time zones can fail, as under a short statement timeout. The server's next start retries.
         tracing::warn!(%error, "a cluster starts without named time zones");
     }
     run("flush the tables", String::from("FLUSH TABLES")).await
@@ -143,8 +143,8 @@ pub(crate) async fn make_certified(
         .await
 }
 
-/// Makes an account without a password though users have installed a policy that asks for one. A policy validates neither a hash
-/// nor a direct change of the table. The account gets its name last, so that one of that name is always complete.
+/// The statements that create a passwordless account even if users have installed a password policy. A policy validates neither a
+/// hash nor a direct change of the table. The account gets its name last, so that one of that name is always complete.
 fn past_policy(
     server: &RunningMysql,
     account: &str,
@@ -172,14 +172,14 @@ fn past_policy(
     ])
 }
 
-/// Brings the accounts and tables of a server that an earlier version made to what this one gives.
+/// Updates the accounts and tables that an earlier Quorate release created to those of this release.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub async fn keep_up(server: &RunningMysql, master_user: &str) -> Result<(), EngineError> {
     const DOING: &str = "give the master user its privileges";
     let name = literal(master_user)?;
-    // A master user that was dropped comes back with its next password.
+    // Do not recreate a dropped master user here: the next password change does that.
     let is_there = format!("SELECT 1 FROM mysql.user WHERE User = {name} AND Host = '%'");
     if server.flavour() == Flavour::Mysql {
         make_superuser_role(server).await?;
@@ -230,7 +230,7 @@ async fn master_statements(
     let hash = hash.identified(server.flavour(), server.version());
     let privileges = master_privileges(server).await?;
     Ok([
-        // With a hash at once: a policy for passwords would refuse an account without one.
+        // Create the user with its hash in one statement: a password policy would refuse an account without a password.
         format!("CREATE USER IF NOT EXISTS {master} IDENTIFIED {hash}"),
         format!("ALTER USER {master} IDENTIFIED {hash}"),
         format!("GRANT {privileges} ON *.* TO {master} WITH GRANT OPTION"),

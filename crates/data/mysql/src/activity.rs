@@ -15,7 +15,8 @@ use crate::{ADMIN_USER, REPLICATION_USER};
 
 const DOING: &str = "read the statistics";
 const STATUS: &str = "SHOW GLOBAL STATUS WHERE variable_name IN ('Connections', 'Bytes_received', 'Bytes_sent') OR variable_name LIKE 'Innodb%'";
-/// MySQL has these here, and MariaDB in its status.
+/// Queries the deadlock count and the undo history length. MySQL has them in `innodb_metrics`, and MariaDB in its status
+/// variables.
 const INNODB: &str = "SELECT name, CAST(count AS CHAR) FROM information_schema.innodb_metrics WHERE name IN ('lock_deadlocks', 'trx_rseg_history_len')";
 
 pub(crate) async fn read(server: &RunningMysql) -> Result<Activity, EngineError> {
@@ -65,7 +66,7 @@ pub(crate) async fn read(server: &RunningMysql) -> Result<Activity, EngineError>
 
 /// The totals of reads and of writes. A server without our module has none.
 fn io_totals(file: &Path) -> io::Result<[Option<IoTime>; 2]> {
-    // The folder belongs to the engine's account.
+    // The engine's account owns the folder, so do not follow a symlink or block on a FIFO.
     let flags = OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK;
     let mut bytes = [[[0; 8]; 2]; 2];
     match File::options()

@@ -84,7 +84,7 @@ impl RunningMysql {
     }
 }
 
-/// Where the server's program looks for something by itself: its help says so, as in `plugin-dir  /usr/lib/mysql/plugin/`.
+/// Reads the default folder for an option from the server's help output, such as `plugin-dir  /usr/lib/mysql/plugin/`.
 pub(crate) fn own_folder(host: &MysqlHost, option: &str) -> std::io::Result<Option<PathBuf>> {
     let options = host.install.options();
     let options = options.iter().filter_map(|option| option.to_str());

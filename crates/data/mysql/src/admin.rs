@@ -18,9 +18,9 @@ use crate::flavour::Flavour;
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(10);
 const PACKET_BYTES_MAX: usize = 16 << 20;
 const IDLE_SECONDS_MAX: usize = 28_800;
-/// Statements with hashes in them stay out of the logs.
+/// Turns off query logging for the administrator's session, whose statements may contain password hashes.
 const QUIET: &str = "SET SESSION sql_log_off = 1, SESSION slow_query_log = 0";
-/// MySQL has one log of slow queries for all, and writes no hashes to it.
+/// On MySQL only the general log is turned off. The slow query log has no session switch, and gets no password hashes.
 const MYSQL_QUIET: &str = "SET SESSION sql_log_off = 1";
 
 /// A statement that keeps the parameter group's values from changing what a session's statements do.
@@ -42,7 +42,7 @@ pub(crate) fn plain_session(flavour: Flavour) -> String {
 pub(crate) struct AdminConnection {
     options: Opts,
     kept: Mutex<Option<Conn>>,
-    /// Connections that this one and its siblings have begun.
+    /// The number of connections opened so far, shared by all of the administrator's sessions.
     begun: Arc<AtomicU64>,
 }
 
@@ -78,7 +78,7 @@ impl AdminConnection {
         }
     }
 
-    /// A session beside this one. Its locks end when it is dropped.
+    /// Creates a separate administrator session. Its locks are released when it is dropped.
     pub(crate) fn another(&self) -> AdminConnection {
         AdminConnection {
             options: self.options.clone(),
@@ -131,7 +131,7 @@ impl AdminConnection {
     ) -> Result<Vec<Row>, EngineError> {
         let mut kept = self.kept.lock().await;
         let asking = async {
-            // A connection that does not come back from here is of no more use: it is dropped.
+            // Take the connection out of the cache, so that a timeout or a fatal error discards it.
             let mut connection = match kept.take() {
                 Some(connection) => connection,
                 None => self.open().await?,

@@ -22,7 +22,7 @@ use crate::unparsable::{Program, UNPARSABLE, has_unparsable};
 use crate::unrepeatable::{UNREPEATABLE, is_unrepeatable};
 
 const DOING: &str = "look for the log";
-/// The first version of MySQL that knows the statement by this name alone.
+/// The first MySQL version that needs `SHOW BINARY LOG STATUS` instead of `SHOW MASTER STATUS`.
 const LOG_STATUS_SINCE: MysqlVersion = MysqlVersion(8, 2, 0);
 
 impl RunningMysql {
@@ -31,7 +31,7 @@ impl RunningMysql {
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Unexpected`].
     pub async fn log_end(&self, copy: &str) -> Result<BinlogPlace, EngineError> {
-        // In this order: the number may be that of an earlier position.
+        // Read the transaction count before the position: the count may lag the position, but must not lead it.
         let flavour = self.flavour();
         let is_renamed = flavour == Flavour::Mysql && self.version() >= LOG_STATUS_SINCE;
         let status = if is_renamed {
@@ -137,8 +137,8 @@ impl RunningMysql {
         Ok(found.filter(is_held_back).map(|file| file.len()).sum())
     }
 
-    /// Fails at a statement in the parts whose replay would not reproduce the server's data. The first `archived` transactions
-    /// are old.
+    /// Fails if these binlog ranges have a statement whose replay would not reproduce the server's data. Skips the first
+    /// `archived` transactions.
     async fn check_statements(&self, parts: &[LogPart], archived: u64) -> Result<(), EngineError> {
         let flavour = self.flavour();
         for part in parts {
@@ -171,8 +171,8 @@ impl RunningMysql {
         log_files(&self.paths().data()).map_err(EngineError::io(DOING))
     }
 
-    /// The newest file that begins at or before a transaction, and before this server logged anything that it did not get
-    /// from another one; with the number of the last transaction before it.
+    /// Finds the newest binlog file that starts at or before `transaction`, and before this server's first own write. Also
+    /// returns the number of transactions before that file.
     async fn first_after(
         &self,
         files: &[String],
@@ -215,7 +215,7 @@ pub(crate) fn logged_by(flavour: Flavour) -> &'static str {
     }
 }
 
-/// How many transactions a position or a set stands for.
+/// The number of transactions in a MariaDB GTID position or a MySQL GTID set.
 fn number(flavour: Flavour, at: &str) -> u64 {
     match flavour {
         Flavour::Mariadb => sequence(at).unwrap_or(0),

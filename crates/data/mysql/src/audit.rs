@@ -18,11 +18,11 @@ pub async fn set_audit(
     variables: Option<&[(String, String)]>,
 ) -> Result<(), EngineError> {
     if server.flavour() == Flavour::Mysql {
-        // It has no such plugin, and no group offers it.
+        // MySQL has no `server_audit` plugin, and no option group offers it.
         return Ok(());
     }
     let Some(variables) = variables else {
-        // It may not be there: then this is a warning.
+        // If the plugin is not installed, `IF EXISTS` makes that only a warning.
         return server
             .run(DOING, "UNINSTALL PLUGIN IF EXISTS server_audit")
             .await;

@@ -118,7 +118,7 @@ impl RunningMysql {
 }
 
 impl MysqlServer {
-    /// Makes the tool's copy in the data folder one that a server starts on. Not all of that is synced.
+    /// Runs mariadb-backup's prepare step on the data folder, so that a server can start on it. The result is not fully fsynced.
     ///
     /// # Errors
     /// [`EngineError::DataUnusable`] without the tool; [`EngineError::Tool`], [`EngineError::NoSpace`], [`EngineError::Io`].

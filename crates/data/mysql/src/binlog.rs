@@ -12,12 +12,12 @@ use crate::gtid_set::GtidSet;
 
 pub(crate) const MAGIC: [u8; 4] = [0xfe, b'b', b'i', b'n'];
 pub(crate) const HEADER_BYTES: usize = 19;
-/// Where a header has the end of its event in the file, and its flags.
+/// Offsets, in a binlog event's header, of the event's end position and of its flags.
 const END_AT: usize = 13;
 const FLAGS_AT: usize = 17;
-/// In the flags of a file's first event, as long as the file was not closed.
+/// The flag that is set in a binlog file's first event until the file is closed.
 const IN_USE: u8 = 1;
-/// Far above the longest event whose body is read: a list of all servers that ever led.
+/// Maximum bytes read of an event's body. It is far above the largest needed, the GTID list of all former primaries.
 const BODY_BYTES_MAX: u64 = 16 << 20;
 
 pub(crate) const QUERY: u8 = 2;
@@ -71,7 +71,7 @@ pub(crate) fn start_of_stream(file_number: usize) -> Vec<u8> {
     let body = format!("\x04\0\0\0\0\0\0\0binlog.{file_number:06}");
     let bytes = HEADER_BYTES + body.len() + 4;
     let mut event = vec![0; HEADER_BYTES];
-    // Its kind, the id of any other server, and its length.
+    // Set the header's event type, a server id that differs from the applier's, and the event length.
     (event[4], event[5], event[9]) = (ROTATE, 1, bytes.to_le_bytes()[0]);
     event[FLAGS_AT] = ARTIFICIAL;
     event.extend(body.as_bytes());
@@ -106,7 +106,8 @@ pub(crate) fn end_of(data: &Path, set: &GtidSet) -> io::Result<(String, u64)> {
     ))
 }
 
-/// The oldest file that MariaDB reads after a crash in this one, by the note at its start. MySQL reads the last file alone.
+/// The oldest binlog file that MariaDB's crash recovery reads, by the checkpoint event at the start of `path`. MySQL reads only
+/// the last file.
 pub(crate) fn first_for_recovery(path: &Path) -> io::Result<Option<String>> {
     let mut log = LogReader::open(path)?;
     while let Some(Event::Format { .. } | Event::Previous(_) | Event::Note) = log.next_event()? {
@@ -133,14 +134,14 @@ pub(crate) enum Event {
     Begin(Transaction),
     /// A further event of a transaction.
     Change,
-    /// A note about the log itself.
+    /// A control event, such as a rotation, stop or checkpoint.
     Note,
 }
 
 /// A transaction's GTID and time.
 #[derive(Debug)]
 pub(crate) struct Transaction {
-    /// The server that numbered it, as in a [`GtidSet`].
+    /// The server that assigned the GTID, named as in a [`GtidSet`].
     pub(crate) server: String,
     pub(crate) number: u64,
     /// MySQL: when it was committed. MariaDB: the whole second in which its last statement began. In microseconds since 1970.
@@ -195,7 +196,7 @@ impl LogReader {
         self.file.seek(SeekFrom::Start(self.end)).map(drop)
     }
 
-    /// The present event, where it is a statement.
+    /// Parses the current event as an SQL statement. None for other kinds of event.
     pub(crate) fn statement(&mut self) -> io::Result<Option<Statement<'_>>> {
         if self.read.get(4) != Some(&QUERY) {
             return Ok(None);
@@ -262,7 +263,7 @@ impl LogReader {
         let event = match kind {
             FORMAT => {
                 let in_use = self.read[FLAGS_AT] & IN_USE != 0;
-                // The checksum is that of the event without this flag.
+                // Clear the in-use flag: the event's checksum was computed without it.
                 self.read[FLAGS_AT] &= !IN_USE;
                 Some(Event::Format { in_use })
             }
@@ -270,7 +271,7 @@ impl LogReader {
             MARIADB_GTID => mariadb_transaction(self.body()?, second).map(Event::Begin),
             MYSQL_PREVIOUS => mysql_previous(self.body()?).map(Event::Previous),
             MARIADB_PREVIOUS => mariadb_previous(self.body()?).map(Event::Previous),
-            // Only an administrator may tag transactions.
+            // Tagged GTIDs are not supported. Users lack the privilege to create them.
             MYSQL_TAGGED_GTID => None,
             STOP | ROTATE | MARIADB_CHECKPOINT => Some(Event::Note),
             _ => Some(Event::Change),
@@ -350,14 +351,14 @@ fn statement(mut body: Fields<'_>) -> Option<Statement<'_>> {
     let database_bytes = body.number(1)?;
     let _error = body.number(2)?;
     let settings_bytes = body.number(2)?;
-    // Both engines write the session's switches first, under the key 0, and then its mode under the key 1.
+    // In a query event's status variables, both engines write the session flags first (key 0), then `sql_mode` (key 1).
     let sql_mode = match body.bytes(settings_bytes)? {
         [0, _, _, _, _, 1, mode @ ..] => Fields(mode).number(8),
         _ => None,
     };
     let database = body.bytes(database_bytes)?;
     let (_, text) = body.0.split_first()?;
-    // Quorate's servers log with checksums, the engines' default.
+    // Strip the 4-byte checksum, which Quorate's servers always write, as the engines do by default.
     let text = text.get(..text.len().checked_sub(4)?)?;
     Some(Statement {
         database,
@@ -377,7 +378,7 @@ fn mapped_table(mut body: Fields<'_>) -> Option<(String, String)> {
 }
 
 fn mysql_transaction(mut body: Fields<'_>) -> Option<Transaction> {
-    /// In this server's time of the commit: that of the server where the transaction began follows.
+    /// A flag bit in the immediate commit timestamp: the original server's commit timestamp follows.
     const HAS_ORIGINAL: u64 = 1 << 55;
     let _flags = body.bytes(1)?;
     let server = hex::encode(body.bytes(16)?);
@@ -416,7 +417,7 @@ fn mysql_previous(mut body: Fields<'_>) -> Option<GtidSet> {
 }
 
 fn mariadb_previous(mut body: Fields<'_>) -> Option<GtidSet> {
-    /// The bits above are flags.
+    /// Mask for the entry count of a GTID list event. The higher bits are flags.
     const COUNT: u64 = (1 << 28) - 1;
     let mut set = GtidSet::default();
     for _ in 0..body.number(4)? & COUNT {

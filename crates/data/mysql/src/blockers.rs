@@ -11,10 +11,11 @@ use crate::parameter_names::is_on;
 use crate::running::{RunningMysql, of_clients};
 
 const DOING: &str = "end the sessions that block DDL";
-/// Short statements end by themselves.
+/// How long a session may block the applier before it is killed, so that short statements can finish.
 const GRACE: Duration = Duration::from_millis(400);
 
-/// Only the Performance Schema tells who holds a metadata lock. These parts of it take most of its memory.
+/// Performance Schema buffers that we do not use, and that take most of its memory. It is enabled only to find the holders of
+/// metadata locks.
 const UNUSED_SIZES: [&str; 14] = [
     "accounts_size",
     "digests_size",
@@ -68,7 +69,7 @@ pub(crate) fn settings(
 pub struct Blockers(BTreeMap<u64, Instant>);
 
 impl Blockers {
-    /// Polls a reader that is behind.
+    /// On a lagging reader, kills the sessions that have blocked the applier beyond the grace period.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`].

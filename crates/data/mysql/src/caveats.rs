@@ -63,7 +63,7 @@ impl fmt::Display for Caveat {
 pub async fn logged_caveats(server: &RunningMysql) -> Result<BTreeSet<Caveat>, EngineError> {
     const DOING: &str = "look for routines of other definers";
     let mut found = scan_through(server, caveat_of, Ok).await?;
-    // The log names a definer for every routine, and not who created it.
+    // The binlog names each routine's definer but not its creator, so confirm the caveat in the grant tables.
     if found.contains(&Caveat::RoutineOfAnother) && server.ask(DOING, UNGRANTED).await?.is_empty() {
         found.remove(&Caveat::RoutineOfAnother);
     }

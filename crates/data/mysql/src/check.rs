@@ -26,7 +26,7 @@ pub async fn check_data(server: &RunningMysql) -> Result<u64, EngineError> {
         let told = server
             .ask_within(TABLE_MAX, doing, &format!("CHECK TABLE {table}"))
             .await?;
-        // The last row is the verdict.
+        // The last row of `CHECK TABLE` has the overall result.
         let verdict = told
             .last()
             .and_then(|row| text(std::slice::from_ref(row), "Msg_text"));

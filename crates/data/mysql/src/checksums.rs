@@ -14,28 +14,29 @@ use crate::running::RunningMysql;
 use crate::touched::{Touched, Window};
 
 const DOING: &str = "take checksums";
-/// A user's `ALTER TABLE` waits for one part at most, and so does a write to a table without transactions.
+/// Target size of one checksummed range. A user's `ALTER TABLE`, or a write to a non-transactional table, waits for at most one
+/// range.
 const PART_BYTES: u64 = 8 << 20;
 const PART_ROWS_MAX: u64 = 50_000;
-/// For queries that no user waits behind: lists of all tables, and a copy's parts.
+/// Timeout for queries that block no user: listing all tables, and checksumming a restored copy.
 const SLOW_MAX: Duration = Duration::from_secs(600);
-/// MariaDB logs some statements shortly before other sessions see their effect.
+/// A delay for statements to become visible: MariaDB logs some shortly before other sessions see their effect.
 const SETTLE: Duration = Duration::from_millis(200);
 /// How often MySQL's snapshot is taken anew, if a transaction was being committed meanwhile.
 const ATTEMPTS_MAX: u32 = 50;
 
 pub(crate) const SESSION: &str =
     "SET SESSION sql_mode = '', time_zone = '+00:00', lock_wait_timeout = 1, NAMES utf8mb4";
-/// No snapshot covers a sequence of MariaDB.
+/// Lists the tables to checksum. MariaDB's sequences are excluded, since snapshots do not cover them.
 const TABLES: &str = "SELECT table_schema, table_name, engine, avg_row_length FROM information_schema.tables \
     WHERE engine IS NOT NULL AND table_type <> 'SEQUENCE' \
     AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')";
-/// The log does not name the tables that a foreign key changes.
+/// Lists the tables that foreign key cascades can change. The binlog does not record such changes.
 const CASCADED: &str = "SELECT constraint_schema, table_name FROM information_schema.referential_constraints \
     WHERE delete_rule IN ('CASCADE', 'SET NULL') OR update_rule IN ('CASCADE', 'SET NULL')";
-/// The other engines keep their rows elsewhere, or lose them at each start.
+/// The storage engines whose tables are checksummed. Others keep their rows elsewhere, or lose them at each start.
 pub(crate) const KEEP_ROWS: [&str; 3] = ["InnoDB", "MyISAM", "Aria"];
-/// The types whose order is the same in an index as in a comparison with a text.
+/// Primary key types that allow reading by ranges: their index order matches comparison with a string literal.
 const KEY_TYPES: &str = "'tinyint', 'smallint', 'mediumint', 'int', 'bigint', 'decimal', 'char', 'varchar', 'binary', \
     'varbinary', 'date', 'datetime', 'timestamp', 'uuid'";
 
@@ -134,7 +135,7 @@ impl RunningMysql {
 
 impl Reader {
     async fn open(server: &RunningMysql, deadline: Instant) -> Result<Reader, EngineError> {
-        // A table without a usable key is one part, however large.
+        // Limit the statement time: a table without a usable key is read in one query, however large it is.
         let limit = match server.flavour() {
             Flavour::Mariadb => "SET SESSION max_statement_time = 2",
             Flavour::Mysql => "SET SESSION max_execution_time = 2000",
@@ -156,7 +157,7 @@ impl Reader {
         })
     }
 
-    /// Takes a snapshot. Answers transactions that it has for certain.
+    /// Takes a consistent snapshot, and returns the GTIDs that it certainly includes.
     async fn hold(&self, flavour: Flavour) -> Result<String, EngineError> {
         const START: &str = "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY";
         const OF_SNAPSHOT: &str = "SELECT BINLOG_GTID_POS(MAX(IF(variable_name LIKE '%file', variable_value, NULL)), \
@@ -192,7 +193,7 @@ impl Reader {
         Ok(tables)
     }
 
-    /// Adds a table's parts from a key on. Answers where it stopped, unless it came to the table's end.
+    /// Checksums a table range by range, from a given key. Returns where it stopped, unless it reached the table's end.
     async fn read(
         &self,
         table: &Table,
@@ -225,7 +226,7 @@ impl Reader {
                 return Ok(None);
             }
             let read = unless_refused(self.rows(table, key.as_deref()).await)?;
-            // This gives the table's lock back and keeps the snapshot. It fails if the session has lost that.
+            // Release the table's metadata lock but keep the snapshot. This fails if the session has lost its snapshot.
             self.held.ask(DOING, "ROLLBACK TO SAVEPOINT part").await?;
             let Some((query, answer, next)) = read else {
                 sums.unread
@@ -240,7 +241,7 @@ impl Reader {
         }
     }
 
-    /// The query for the part that begins with a key, its answer, and the key that the next part begins with.
+    /// Checksums the range that starts at a key. Returns the query, its result, and the next range's first key.
     async fn rows(
         &self,
         table: &Table,
@@ -268,7 +269,7 @@ impl Reader {
             range.extend(from.map(|from| format!("{key} >= {from}")));
             range.extend(next.as_ref().map(|next| format!("{key} < {next}")));
         }
-        // Generated columns follow from the others, or are the server's own, as the ids of versioning.
+        // Skip generated columns: they derive from the others, or differ between servers, as system versioning's ids do.
         let stored = format!(
             "SELECT column_name FROM information_schema.columns WHERE {} AND COALESCE(generation_expression, '') = '' \
              ORDER BY ordinal_position",
@@ -309,7 +310,7 @@ impl Reader {
 }
 
 impl Table {
-    /// The condition for its rows in `information_schema`.
+    /// The SQL condition that selects this table's rows in `information_schema`.
     fn is_named(&self) -> String {
         let [database, name] = [&self.database, &self.name].map(hex::encode);
         format!("table_schema = _utf8mb4 X'{database}' AND table_name = _utf8mb4 X'{name}'")
@@ -324,7 +325,7 @@ pub(crate) fn first(rows: &[Row]) -> String {
     rows.first().map(|row| column(row, 0)).unwrap_or_default()
 }
 
-/// Empty for NULL.
+/// A column's value as text; empty for NULL.
 pub(crate) fn column(row: &Row, at: usize) -> String {
     match row.as_ref(at) {
         Some(Value::Bytes(bytes)) => String::from_utf8_lossy(bytes).into_owned(),
@@ -332,7 +333,7 @@ pub(crate) fn column(row: &Row, at: usize) -> String {
     }
 }
 
-/// None where the server refused a query about one table: it may be locked, slow, or gone.
+/// Maps the server's refusal of a query to `None`: the table may be locked, slow or dropped.
 fn unless_refused<T>(asked: Result<T, EngineError>) -> Result<Option<T>, EngineError> {
     match asked {
         Err(error) if error.mysql_code().is_some() => {

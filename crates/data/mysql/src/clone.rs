@@ -21,7 +21,7 @@ use crate::still::copy_tree;
 use crate::writes::WAIT;
 
 const DOING: &str = "copy the data";
-/// Far above what a copy of the largest instance takes.
+/// Timeout of a clone, far above the time that the largest instance needs.
 const CLONE_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 impl RunningMysql {
@@ -44,7 +44,7 @@ impl RunningMysql {
         running.process().stop(STOP_MAX).await?;
         let completed = blocking(move || {
             remove_files(&data, |file| is_log(&data, file))?;
-            // That start has made those tables anew, without rows.
+            // Starting the clone recreated the non-InnoDB tables empty, so move their copied files in.
             if has_others {
                 move_into(&aside, &data)?;
             }

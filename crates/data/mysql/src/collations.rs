@@ -15,7 +15,7 @@ use crate::additions::own_folder;
 use crate::install::MysqlVersion;
 use crate::server::MysqlHost;
 
-/// The first version that has the collation itself.
+/// The first MariaDB version with MySQL 8's default collation built in.
 const BUILT_IN: MysqlVersion = MysqlVersion(11, 4, 5);
 /// The file that lists all collations, and how it ends.
 const INDEX: &str = "Index.xml";
@@ -28,7 +28,8 @@ const DESCRIPTION: &str = r#"<charset name="utf8mb4">
 </charset>
 "#;
 
-/// The folder with the host's collations and this one; none where the server has it, or where that cannot be made.
+/// Provides a collations folder that adds MySQL 8's default collation. None if the server has it built in, or the folder cannot
+/// be created.
 pub(crate) fn provide(host: &MysqlHost) -> Option<PathBuf> {
     if host.install.version >= BUILT_IN {
         return None;
@@ -56,7 +57,7 @@ pub(crate) fn provide(host: &MysqlHost) -> Option<PathBuf> {
     }
 }
 
-/// Links to the installation's files, and its index with one collation more.
+/// Builds a collations folder: symlinks to the installation's files, and a copy of its index with our collation added.
 fn make(place: &Place, own: &Path, modules: &Path, folder: &Path) -> io::Result<()> {
     let index = String::from_utf8(place.read(&own.join(INDEX))?).map_err(io::Error::other)?;
     let (before, after) = index
@@ -76,7 +77,7 @@ fn make(place: &Place, own: &Path, modules: &Path, folder: &Path) -> io::Result<
     let index = format!("{before}{DESCRIPTION}{END}{after}");
     write_file(&unfinished.join(INDEX), index.as_bytes())?;
     match fs::rename(&unfinished, folder) {
-        // Another server that starts at the same time has made it.
+        // Another server that starts at the same time has created the folder.
         Err(_) if folder.is_dir() => fs::remove_dir_all(&unfinished),
         renamed => renamed.and_then(|()| durable::sync_parent(folder)),
     }

@@ -21,7 +21,7 @@ use crate::parameter_names::{READ_ONLY, is_on, option_name};
 use crate::paths::MysqlPaths;
 use crate::standing::{self, CHARACTER_SET, LOADED};
 
-/// Whether events run. On a server that follows none does.
+/// The variable that enables scheduled events. It is always off on a replica.
 pub(crate) const EVENT_SCHEDULER: &str = "event_scheduler";
 /// MariaDB's default collation for `utf8mb4`, until version 11.4.
 const MARIADB_COLLATION: &str = "utf8mb4_general_ci";
@@ -33,16 +33,16 @@ pub enum MysqlRole {
     Writer {
         /// Whether pages are written twice: needed unless a crash cannot leave half of 16 KiB behind.
         doublewrite: bool,
-        /// Whether what is written first survives whenever what is written later does. The binary log is then the only
-        /// one that commits wait for: InnoDB has written its own log before, and finds in the binary log what to commit.
+        /// Whether the storage persists writes in order. Commits then fsync only the binlog: InnoDB's redo log was written before
+        /// it, and recovery finds in the binlog what to commit.
         in_order: bool,
-        /// Whether all that it writes comes from a server that it follows: it then takes nothing from clients, and logs for
-        /// followers of its own what it applies.
+        /// Whether the server is a replica. It then accepts no client writes, and logs the changes that it applies for its own
+        /// replicas.
         replicates: bool,
         /// The server's role in semi-synchronous replication.
         pair: Pair,
     },
-    /// Follows, over files that are thrown away when it crashes: it syncs nothing.
+    /// A cluster's reader. Its files are discarded after a crash, so it never fsyncs.
     Reader,
 }
 
@@ -85,13 +85,13 @@ impl MysqlRole {
 pub struct MysqlConfig {
     /// Where it listens for clients and followers.
     pub listen: SocketAddr,
-    /// Tells it from the other servers of its cluster: see [`server_id`].
+    /// Distinguishes the server from the other servers of its cluster: see [`server_id`].
     pub server_id: u32,
     /// The parameter group's values, by name. The caller leaves out what names a file or a program.
     pub parameters: BTreeMap<String, String>,
     /// Its role in replication.
     pub role: MysqlRole,
-    /// Whether clients read only from its start on, though it takes writes.
+    /// Whether the server starts read-only for clients, although it is a primary.
     pub reads_only: bool,
     /// The answers for Aurora's drivers, where the server belongs to a cluster.
     pub aurora: Option<AuroraFacts>,
@@ -151,7 +151,7 @@ impl MysqlConfig {
         if !self.collation_fits() {
             settings.remove("collation_server");
         }
-        // Later versions of MariaDB have another one, and clusters keep theirs.
+        // Pin the default collation: later MariaDB versions changed it, and existing databases must keep theirs.
         if flavour == Flavour::Mariadb
             && settings
                 .get("character_set_server")
@@ -174,7 +174,8 @@ impl MysqlConfig {
         Ok(text)
     }
 
-    /// Whether the collation is one of the character set, without which no server starts. Two groups may have set them.
+    /// Whether the configured collation belongs to the configured character set; otherwise the server cannot start. The two may
+    /// come from different parameter groups.
     pub(crate) fn collation_fits(&self) -> bool {
         let get = |name: &str| self.parameters.get(name).map(String::as_str);
         let set = get("character_set_server").unwrap_or(CHARACTER_SET);
@@ -211,7 +212,7 @@ impl MysqlConfig {
             ("pid_file", path(&paths.tmp().join("mariadb.pid"))),
             ("tmpdir", path(&paths.tmp())),
             (flavour.word("slave_load_tmpdir"), path(&paths.tmp())),
-            // Files that SQL reads and writes: none but these, which go with the server.
+            // Restrict SQL's file access to the server's temporary folder.
             ("secure_file_priv", path(&paths.tmp())),
             ("init_file", path(&paths.init_file())),
             ("bind_address", self.listen.ip().to_string()),
@@ -230,7 +231,7 @@ impl MysqlConfig {
             ("ssl_key", path(&tls.key)),
         ]);
         if flavour == Flavour::Mysql {
-            // Beside those that `innodb_temp_data_file_path` has, for the same reason.
+            // Keep session temporary tablespaces outside the data folder too: they need not be preserved.
             owned.push(("innodb_temp_tablespaces_dir", path(&paths.tmp())));
         }
         // InnoDB's log: 1 syncs it with each commit, 2 writes it, 0 does neither.
@@ -267,7 +268,7 @@ impl MysqlConfig {
                 flavour.word("log_slave_updates"),
                 on_off(replicates).to_owned(),
             ),
-            // Whose events they are is told by their GTIDs: they are all above what the reader has.
+            // A reader also applies events that carry its own server id. GTIDs already keep it from applying any twice.
             ("replicate_same_server_id", on_off(reads).to_owned()),
         ]);
         if follows {
@@ -294,7 +295,7 @@ impl MysqlConfig {
         let mut owned = Vec::new();
         if let Some(plugins) = &additions.plugins {
             if plugins.limits {
-                // Users could uninstall it otherwise.
+                // Make the `rds_limits` plugin permanent, or users could uninstall it.
                 owned.push(("rds_limits", String::from("FORCE_PLUS_PERMANENT")));
                 owned.push(("rds_limits_follows", on_off(follows).to_owned()));
             }
@@ -349,7 +350,7 @@ fn on_off(on: bool) -> &'static str {
     if on { "ON" } else { "OFF" }
 }
 
-/// Names stand in the file and in statements without quotes.
+/// Validates a parameter name, which appears unquoted in the option file and in SQL.
 fn check_name(name: &str) -> Result<(), EngineError> {
     if name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_') {
         return Ok(());
@@ -360,7 +361,7 @@ fn check_name(name: &str) -> Result<(), EngineError> {
     })
 }
 
-/// A value in quotes. The server takes backslashes for escapes and ends a value at a quote.
+/// Quotes a value for the option file, in which a backslash escapes and a quote ends the value.
 fn quote(name: &str, value: &str) -> Result<String, EngineError> {
     let bad = |c: char| c.is_control() || matches!(c, '"' | '\\');
     if value.contains(bad) {

@@ -15,28 +15,28 @@ use crate::flavour::Flavour;
 use crate::running::RunningMysql;
 use crate::server::{MysqlHost, MysqlServer};
 
-/// Data up to this size is copied within a pause that clients hardly notice. An empty MySQL has most of it.
+/// Data up to this size is copied within a pause that clients hardly notice. An empty MySQL already takes most of this size.
 const BRIEF_PAUSE_BYTES_MAX: u64 = 128 << 20;
 
 /// Where a copy goes: a server that may be started on it, with the configuration and administrator's password for that.
 #[derive(Debug)]
 pub struct CopyPlace {
-    /// Its folder lies within that of the server that is copied, and has no data yet.
+    /// The server for the copy. Its folder is inside the source server's, and has no data yet.
     pub server: MysqlServer,
     /// The configuration, which must keep scheduled events from running.
     pub config: MysqlConfig,
     /// As for [`MysqlServer::launch`].
     pub admin_password: String,
-    /// Whether the copy keeps all of the server's binary log. A follower may come to lead, and then hands that on.
+    /// Whether the copy keeps the source's entire binlog. A replica may be promoted, and must then serve that binlog.
     pub keeps_log: bool,
 }
 
 /// When a server is paused for its copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Pausing {
-    /// Where the pause is brief, or the engine has no other way.
+    /// Only if the pause is brief, or the engine cannot copy online.
     IfNeeded,
-    /// In any case: the other way has failed.
+    /// Always, because an online copy has failed.
     Always,
 }
 
@@ -64,7 +64,7 @@ impl fmt::Display for Wait {
 }
 
 impl RunningMysql {
-    /// Copies the data. Answers why clients had to wait for all of a large copy, where they had to.
+    /// Copies the running server's data. If clients were blocked throughout a large copy, returns why.
     ///
     /// # Errors
     /// [`EngineError::NotRunning`], [`EngineError::Io`], [`EngineError::Tool`], [`EngineError::Mysql`].
@@ -140,7 +140,7 @@ pub(crate) fn add_log(from: &Path, to: &Path, last: &str, bytes: u64) -> io::Res
     let files = log_files(from)?;
     for name in files.iter().rev().skip_while(|name| *name != last).skip(1) {
         match fs::hard_link(from.join(name), to.join(name)) {
-            // The server has just removed it for its age, with all before it.
+            // The server has just purged this file as expired, and all older ones.
             Err(e) if e.kind() == io::ErrorKind::NotFound => break,
             linked => linked?,
         }

@@ -18,7 +18,7 @@ use crate::writes::{LOCK_WAIT_TIMEOUT, UNLOGGED, WAIT};
 use crate::{Flavour, REPLICATION_USER, RunningMysql, keep_external_source};
 
 const DOING: &str = "replicate between blue and green";
-/// The longest switchover.
+/// Timeout for queries that scan or list tables. It equals the longest allowed switchover.
 const SCAN_MAX: Duration = Duration::from_secs(3_600);
 const OF_USERS: &str =
     "table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')";
@@ -45,7 +45,7 @@ impl Cutover for RunningMysql {
         if self.flavour() == Flavour::Mysql {
             return Ok(logged);
         }
-        // A copy of MariaDB begins with an empty binary log.
+        // A new MariaDB copy starts with an empty binlog, so use its applied position if that is further.
         let applied = Position(self.applied_gtids().await?);
         Ok(if self.excess(&applied, &logged)?.is_some() {
             applied
@@ -55,7 +55,7 @@ impl Cutover for RunningMysql {
     }
 
     async fn prepare_demotion(&self) -> Result<(), EngineError> {
-        // It is demoted without a restart.
+        // Nothing to prepare: MySQL and MariaDB are demoted without a restart.
         Ok(())
     }
 
@@ -79,7 +79,7 @@ impl Cutover for RunningMysql {
     }
 
     async fn publish(&self, _master_user: &str) -> Result<(), EngineError> {
-        // The binary log has all changes.
+        // Nothing to publish: the binlog already has all changes.
         Ok(())
     }
 
@@ -88,7 +88,7 @@ impl Cutover for RunningMysql {
     }
 
     async fn fork(&self) -> Result<Position, EngineError> {
-        // MySQL's has the server's own transactions too, under a UUID that the source ignores.
+        // On MySQL this GTID set also has the server's own transactions, under a UUID that the source ignores.
         self.applied_gtids().await.map(Position)
     }
 
@@ -116,7 +116,7 @@ impl Cutover for RunningMysql {
                 &format!("UPDATE {PROGRESS} SET turn = turn + 1, state = 'starting', owner = NULL, errno = 0, error = NULL{start}"),
                 "COMMIT",
             ]).await?;
-            // The task may wait for a source that is gone.
+            // Abort the current replication task, which may be waiting for a source that is gone.
             self.applying().lock().await.take();
         }
         keep_external_source(self, wanted.owner).await?;
@@ -148,7 +148,7 @@ impl Cutover for RunningMysql {
     }
 
     async fn exclude_clients(&self) -> Result<bool, EngineError> {
-        // Their locks would hold up `read_only`. The variable is set once all commits have ended.
+        // Disconnect clients, whose locks would block `read_only`. That variable turns on only once all commits have ended.
         self.end_connections(DOING, &format!("{} AND user NOT IN ('{APPLIER_USER}', '{REPLICATION_USER}', 'unauthenticated user')", of_clients())).await?;
         Ok(!matches!(
             self.value("SELECT @@GLOBAL.read_only").await?.as_str(),
@@ -192,7 +192,7 @@ impl Cutover for RunningMysql {
     }
 
     async fn hold_writes(&self, _table: &TableSpec) -> Result<Option<Box<dyn Send>>, EngineError> {
-        // A lock on one table could make an application's transaction the victim of a deadlock.
+        // Block writes server-wide: locking a single table could make an application's transaction a deadlock victim.
         let lock = match self.flavour() {
             Flavour::Mariadb => "BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT",
             // Even after its timeout, a flush blocks a table until the statements that have it open end.
@@ -248,12 +248,12 @@ impl Cutover for RunningMysql {
     }
 
     async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError> {
-        // Counters follow the rows, and MariaDB logs its sequences.
+        // No sequences to copy: auto-increment counters follow the rows, and MariaDB replicates its sequences.
         Ok(Vec::new())
     }
 
     async fn complete(&self, _sequences: &[SequenceValue]) -> Result<(), EngineError> {
-        // The applier commits as a client does.
+        // Nothing to wait for: the applier's commits are already as durable as a client's.
         Ok(())
     }
 }

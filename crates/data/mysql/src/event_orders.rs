@@ -1,4 +1,4 @@
-//! Which events a log enables or disables.
+//! Tracks which scheduled events the statements in a binlog enable or disable.
 //!
 //! An applier forgets that (see `events`), and the list of disabled events follows each change with a short delay. A restore may
 //! end within that delay, and logs of earlier versions have no list. So it reads the statements themselves.
@@ -17,7 +17,7 @@ type Name = (String, String);
 pub(crate) struct EventOrders(BTreeMap<Name, bool>);
 
 impl EventOrders {
-    /// None where no statement has said.
+    /// Whether the binlog last enabled or disabled this scheduled event. None if no statement set its status.
     pub(crate) fn is_enabled(&self, database: &str, name: &str) -> Option<bool> {
         self.0
             .get(&(database.to_lowercase(), name.to_lowercase()))
@@ -28,7 +28,7 @@ impl EventOrders {
     pub(crate) fn note(&mut self, statement: &Statement<'_>) -> Option<()> {
         let mut words = Words::of(statement.text).peekable();
         let creates = words.next_if(|word| word == "create" || word == "alter")? == "create";
-        // Before it stand at most `OR REPLACE` and the definer, whose parts the servers log in quotes.
+        // Only `OR REPLACE` and the definer can precede the keyword `EVENT`. The servers log the definer's parts in quotes.
         let is_prefix = |word: &String| {
             word.starts_with('`') || ["or", "replace", "definer", "=", "@"].contains(&&**word)
         };
@@ -54,7 +54,7 @@ impl EventOrders {
             }
         }
         match (enabled?, may_exist) {
-            // It may have changed nothing, and must not wake an event that was disabled.
+            // `CREATE EVENT IF NOT EXISTS` may have been a no-op, so it must not enable an event that was disabled.
             (true, true) => {}
             (enabled, _) => _ = self.0.insert(name, enabled),
         }

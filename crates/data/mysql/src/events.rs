@@ -12,7 +12,7 @@ use crate::running::RunningMysql;
 
 const LIST: &str = "mysql.rds_disabled_events";
 
-/// The table of all events, in MariaDB's words.
+/// The SQL source that lists all scheduled events, with MariaDB's column names.
 fn events(flavour: Flavour) -> &'static str {
     match flavour {
         Flavour::Mariadb => "mysql.event",
@@ -60,7 +60,8 @@ pub async fn note_disabled_events(server: &RunningMysql) -> Result<(), EngineErr
     Ok(())
 }
 
-/// Gives the events of a server that followed another one the status that they had there. `orders` go before the list.
+/// Gives a former replica's scheduled events the status that they had on its source. `orders` take precedence over the table of
+/// disabled events.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Parameter`].
@@ -105,7 +106,7 @@ pub(crate) async fn wake_events(
         let mode = literal(&mode)?;
         let collation = literal(&collation)?;
         let mut settings = format!("SET sql_mode = {mode}, collation_connection = {collation}");
-        // Any other statement must be read as the UTF-8 that it is.
+        // Restore the event's client character set only for an ASCII statement. Any other must be parsed as UTF-8.
         if wake.is_ascii() {
             settings += &format!(", character_set_client = {}", literal(&client)?);
         }

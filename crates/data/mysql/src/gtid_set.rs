@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The transactions that a server has: the numbers of each server that they began on, which is named by its UUID's digits.
+/// A GTID set: ranges of transaction numbers, keyed by the hex digits of the originating server's UUID.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct GtidSet(BTreeMap<String, Vec<(u64, u64)>>);
 
@@ -38,7 +38,7 @@ impl GtidSet {
         last.map_or(0, |(_, last)| *last)
     }
 
-    /// How many transactions it has.
+    /// The number of transactions in the set.
     pub(crate) fn count(&self) -> u64 {
         let ranges = self.0.values().flatten();
         ranges

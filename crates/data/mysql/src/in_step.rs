@@ -15,7 +15,7 @@ use crate::install::MysqlInstall;
 use crate::plugin::has_names;
 use crate::server::MysqlHost;
 
-/// Empty where this program was built without a C compiler.
+/// The compiled module for MariaDB. Empty if this program was built without a C compiler.
 const OF_MARIADB: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/in_step.so"));
 const OF_MYSQL: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/mysql/relay_sync.so"));
 
@@ -39,7 +39,7 @@ const NEEDED_OF_MYSQL: [&[u8]; 3] = [
     b"_Z27security_context_get_optionP16Security_contextPKcPv\0",
 ];
 
-/// One trial at a time: servers that start together want the same file.
+/// Serializes the module's installation and load test, since servers that start together use the same file.
 static TRYING: Mutex<()> = Mutex::new(());
 
 /// The module for the host's version; none where that version has no use for it, which is logged once.
@@ -94,7 +94,8 @@ fn make(host: &MysqlHost, built: &[u8], module: &Path) -> io::Result<()> {
     fs::rename(&unfinished, module)
 }
 
-/// A program that cannot load what it is to preload says so and goes on without: its C library may be older than ours.
+/// Checks that the module really loads under `LD_PRELOAD`, and deletes it otherwise. With an older C library the loader only
+/// warns, and runs the program without it.
 fn try_out(host: &MysqlHost, module: &Path) -> io::Result<()> {
     let preload = format!("LD_PRELOAD={}", module.display());
     let maps = ["/bin/cat", "/proc/self/maps"];

@@ -56,7 +56,7 @@ impl MysqlInstall {
     /// [`EngineError::Root`] when one is there that cannot be run on this host.
     pub fn open_in(root: &EngineRoot) -> Result<Vec<MysqlInstall>, EngineError> {
         let place = Place::within(root);
-        // MariaDB's packages have a link of MySQL's name, and the two exclude each other.
+        // Look for MariaDB first: its packages also install a `mysqld` symlink, and a root never has both engines.
         let flavour = match within(&place, &SERVER_PLACES, Flavour::Mariadb.server()) {
             Some(_) => Flavour::Mariadb,
             None => Flavour::Mysql,
@@ -101,7 +101,7 @@ impl MysqlInstall {
             .then(|| format!("{} cannot be used without {INSTALLER}", server.display()))
     }
 
-    /// The root that it lies in; none when it lies on the host.
+    /// The engine root (unpacked image) that contains the installation; none if it is on the host.
     #[must_use]
     pub fn root(&self) -> Option<&EngineRoot> {
         self.place.root()
@@ -217,7 +217,7 @@ pub fn find_mysql(
     Ok(found.into_values().rev().collect())
 }
 
-/// MariaDB's script for a server in `place`.
+/// Finds the `mariadb-install-db` script that belongs to a server in `place`.
 fn installer_beside(
     place: PathBuf,
     base: Option<&Path>,
@@ -232,7 +232,7 @@ fn installer_beside(
     installers.find(|path| path.is_file())
 }
 
-/// The folder of an installation that was unpacked somewhere, from the one of its server.
+/// Derives the base folder of an unpacked installation from the folder of its server program.
 fn own_base(place: &Path) -> Option<PathBuf> {
     let base = place.parent()?;
     let has_messages = |share: &str| base.join(share).join("english").is_dir();

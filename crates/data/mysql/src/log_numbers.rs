@@ -12,13 +12,13 @@ use quorate_engines::EngineError;
 use crate::binlog::{log_files, number_of};
 use crate::paths::MysqlPaths;
 
-/// How many files a server can begin before their names are those of another copy.
+/// The gap between different copies' binlog file numbers. A server can create this many files before names collide.
 const APART: u64 = 10_000;
 const ZONES: u64 = 3;
 /// The highest binlog file number used. The engines' limit is slightly above it.
 const NUMBER_MAX: u64 = 2_000_000_000;
 
-/// Has the next server in this zone and epoch number its own files far from those that it got from its source.
+/// Makes the server's next start number its binlog files far from its source's, in a range chosen by zone and epoch.
 ///
 /// # Errors
 /// [`EngineError::Io`].
@@ -38,7 +38,8 @@ pub fn number_log_apart(
     numbered().map_err(EngineError::io("number the binary log of a copy"))
 }
 
-/// The epoch keeps it from the numbers of an earlier standby that has led since, and the zone from those of a second standby.
+/// Picks a standby's first binlog file number. The epoch avoids the numbers of earlier standbys that were promoted, and the zone
+/// those of a second standby.
 fn decide_number(last: u64, epoch: Epoch, zone: char) -> u64 {
     let round = (last / (APART * ZONES) + 1).max(epoch.0);
     let place = u64::from(zone).saturating_sub(u64::from('a')) % ZONES;

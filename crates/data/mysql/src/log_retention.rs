@@ -19,7 +19,7 @@ use crate::running::RunningMysql;
 const HOUR_S: u64 = 3_600;
 /// How long a follower may be away before it has to be made anew. Time in which the server was off does not count.
 const FOLLOWER_AWAY: Duration = Duration::from_secs(HOUR_S);
-/// How long a limit must stay right without being renewed.
+/// Extra binlog retention, so that needed logs survive this long if the expiry setting is not refreshed.
 const MARGIN_S: u64 = 1_800;
 /// How much older than the archive's end a file must be to count as archived.
 const ARCHIVED_MARGIN: Duration = Duration::from_secs(10);
@@ -32,7 +32,7 @@ pub(crate) struct Started {
 }
 
 impl Started {
-    /// Call it before the server runs: its start begins another log.
+    /// Records the start time and the last binlog write. Call it before the server starts, which opens a new binlog file.
     pub(crate) fn now(data: &Path) -> Started {
         // A new database has no log, and the server itself reports one that it cannot read.
         let last = log_files(data).ok().and_then(|mut files| files.pop());
@@ -45,7 +45,8 @@ impl Started {
         }
     }
 
-    /// Followers that were off together with the server may need the log from here on.
+    /// The time of the last binlog write before this start, for a while after it. Replicas that were down along with the server
+    /// may need the log from then on.
     fn followed_from(self) -> Option<UnixMillis> {
         self.logged.filter(|_| self.at.elapsed() < FOLLOWER_AWAY)
     }

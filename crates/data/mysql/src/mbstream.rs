@@ -17,7 +17,7 @@ const END: u8 = b'E';
 const SEEK: u8 = b'S';
 const RENAME: u8 = b'R';
 const REMOVE: u8 = b'D';
-/// Far above the server's own limit.
+/// Maximum length of a path in the stream, far above the server's own limit.
 const PATH_BYTES_MAX: u64 = 4096;
 const BLOCK_BYTES: u64 = 1 << 20;
 /// How far reading may be ahead of storing: blocks of one file, and files.
@@ -68,7 +68,7 @@ impl Read for Blocks {
 
 /// Where a file's chunks go.
 enum Target {
-    /// With the number of bytes that were sent.
+    /// The file is streamed to the storing thread over this channel. Also holds the number of bytes sent so far.
     HandedOn(SyncSender<Vec<u8>>, u64),
     Folder(File),
 }
@@ -91,11 +91,11 @@ impl<R: Read> Splitter<'_, R> {
             match kind {
                 PAYLOAD => self.copy_payload(&path)?,
                 END => {
-                    // An empty file has no other chunk.
+                    // An empty file has only its end-of-file chunk, so open it here.
                     self.begin(&path)?;
                     self.open.remove(&path);
                 }
-                // Each payload names its own offset.
+                // Seek chunks can be ignored, since each payload chunk carries its own offset.
                 SEEK => _ = self.bytes::<8>()?,
                 RENAME | REMOVE if is_tablespace(&path) => {
                     return Err(unreadable("a tablespace was taken back"));
@@ -119,7 +119,7 @@ impl<R: Read> Splitter<'_, R> {
     fn copy_payload(&mut self, path: &Path) -> io::Result<()> {
         let mut left = u64::from_le_bytes(self.bytes()?);
         let mut at = u64::from_le_bytes(self.bytes()?);
-        // It has come through a pipe only, and the archive has checksums of its own.
+        // The chunk's checksum is not verified: the data only crossed a local pipe, and the archive has its own checksums.
         let _checksum: [u8; 4] = self.bytes()?;
         self.begin(path)?;
         while left > 0 {
@@ -143,7 +143,8 @@ impl<R: Read> Splitter<'_, R> {
         if self.open.contains_key(path) {
             return Ok(());
         }
-        // They are stored one at a time, so a second one would wait for the first for ever.
+        // Stream only one tablespace at a time, and write others to disk. The storing thread is sequential, so a second open
+        // stream would deadlock.
         let is_handed_on = |target: &Target| matches!(target, Target::HandedOn(..));
         let target = if is_tablespace(path) && !self.open.values().any(is_handed_on) {
             let (blocks, coming) = sync_channel(BLOCKS_AHEAD);
@@ -159,7 +160,7 @@ impl<R: Read> Splitter<'_, R> {
         Ok(())
     }
 
-    /// Where a file goes in the folder, which then has its database.
+    /// Returns a file's destination path, and creates its database's folder.
     fn place(&self, path: &Path) -> io::Result<PathBuf> {
         let place = self.rest.join(path);
         fs::create_dir_all(place.parent().unwrap_or(self.rest))?;
@@ -203,7 +204,7 @@ fn is_tablespace(path: &Path) -> bool {
     name.ends_with(".ibd") || ["ibdata", "undo"].into_iter().any(is_shared)
 }
 
-/// The tool also renames and removes the files of tables that it has not come to copy.
+/// Ignores "not found" errors: mariadb-backup also renames and removes files that it has not copied.
 fn if_present(done: io::Result<()>) -> io::Result<()> {
     match done {
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),

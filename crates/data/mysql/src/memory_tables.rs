@@ -19,11 +19,12 @@ use crate::paths::any_table_file;
 use crate::running::RunningMysql;
 
 const LOOKING: &str = "look for MEMORY tables";
-/// MySQL logs the `TRUNCATE` from a session of its own, which heeds nothing but the default database of the one that opens.
+/// A scratch database that the binlog ignores, used while opening MEMORY tables. MySQL logs their implicit `TRUNCATE` from an
+/// internal session, which respects only the opener's default database.
 const UNLOGGED_DATABASE: &str = "rds_unlogged_start";
 const TABLES: &str = "FROM information_schema.tables WHERE engine = 'MEMORY' \
     AND table_schema NOT IN ('information_schema', 'performance_schema')";
-/// In a data folder that has such tables without `.sdi` files: MySQL's clone plugin leaves those out.
+/// A marker file for a cloned data folder with MEMORY tables. MySQL's clone plugin omits the `.sdi` files that would reveal them.
 const CLONED: &str = "quorate-memory-tables";
 
 /// Whether a data folder, on which no server runs, may have a MEMORY table.
@@ -31,7 +32,7 @@ pub(crate) fn has_memory_tables(data: &Path) -> io::Result<bool> {
     Ok(data.join(CLONED).exists() || any_table_file(data, defines_memory_table)?)
 }
 
-/// Notes in the data folder of a server that was started on a clone whether it has such tables.
+/// Writes a marker file if a server that started on a clone has MEMORY tables.
 pub(crate) async fn note_in_clone(server: &RunningMysql) -> Result<(), EngineError> {
     if is_any_left(server).await? {
         let note = server.paths().data().join(CLONED);
@@ -40,7 +41,7 @@ pub(crate) async fn note_in_clone(server: &RunningMysql) -> Result<(), EngineErr
     Ok(())
 }
 
-/// Removes that note once they are all gone, so that later starts apply the log strictly again.
+/// Removes the MEMORY tables marker once all such tables are dropped, so that later starts apply the binlog strictly again.
 pub(crate) async fn forget_dropped(server: &RunningMysql) -> Result<(), EngineError> {
     let note = server.paths().data().join(CLONED);
     if note.exists() && !is_any_left(server).await? {
@@ -56,7 +57,8 @@ async fn is_any_left(server: &RunningMysql) -> Result<bool, EngineError> {
     Ok(!found.is_empty())
 }
 
-/// Reads MariaDB's `.frm` files, and the `.sdi` files that MySQL has for tables outside InnoDB.
+/// Whether a file defines a MEMORY table. Reads MariaDB's `.frm` files, and the `.sdi` files that MySQL has for tables outside
+/// InnoDB.
 fn defines_memory_table(file: &Path) -> io::Result<bool> {
     /// `legacy_db_type` of `handler.h`, and where a `.frm` file has that of the table and of its partitions.
     const HEAP: u8 = 6;
@@ -76,7 +78,7 @@ fn defines_memory_table(file: &Path) -> io::Result<bool> {
     }
 }
 
-/// The options of a follower that starts with such tables.
+/// The options of a follower that starts with MEMORY tables.
 pub(crate) fn options(flavour: Flavour) -> Vec<OsString> {
     let mut options = vec![format!("--{}=IDEMPOTENT", flavour.word("slave_exec_mode")).into()];
     if flavour == Flavour::Mysql {
@@ -85,10 +87,10 @@ pub(crate) fn options(flavour: Flavour) -> Vec<OsString> {
     options
 }
 
-/// The statements that open all such tables, for a session that logs nothing.
+/// The statements that open all MEMORY tables, for a session that logs nothing.
 pub(crate) fn open_all(flavour: Flavour) -> String {
     match flavour {
-        // One table at a time: a question for the rows of all would open every table of the server.
+        // Open the tables one at a time: a single query for all their row counts would open every table of the server.
         Flavour::Mariadb => format!(
             "BEGIN NOT ATOMIC FOR one IN (SELECT table_schema AS db, table_name AS name {TABLES}) DO \
              DO (SELECT MAX(table_rows) FROM information_schema.tables WHERE table_schema = one.db AND table_name = one.name); \
@@ -104,7 +106,7 @@ pub(crate) fn open_all(flavour: Flavour) -> String {
     }
 }
 
-/// Empties all such tables, on followers too.
+/// Empties all MEMORY tables, on followers too.
 pub(crate) async fn empty_all(server: &RunningMysql) -> Result<(), EngineError> {
     const DOING: &str = "empty the MEMORY tables";
     let found = format!("SELECT CAST(table_schema AS CHAR), CAST(table_name AS CHAR) {TABLES}");

@@ -19,7 +19,8 @@ use crate::writes::{LOCK_WAIT_TIMEOUT, UNLOGGED, WAIT};
 use crate::{ADMIN_USER, REPLICATION_USER};
 
 const DOING: &str = "restore the service's accounts";
-/// A dump makes the tables of accounts one after the other, and is given so long for all of them.
+/// How long the administrator's account must be missing before it is restored. A dump being loaded needs time to recreate all
+/// grant tables.
 const LOST_FOR: Duration = Duration::from_secs(3);
 
 /// The administrator's account for one run of a server. Each server has its own, and logs nothing of it.
@@ -37,7 +38,8 @@ impl AdminAccount {
         AdminAccount { flavour, hash }
     }
 
-    /// The statements that make it. They name the hash: users may have installed a policy that validates passwords in clear text.
+    /// The statements that create the administrator's account. They give the password as a hash: users may have installed a
+    /// policy that validates passwords in clear text.
     pub(crate) fn statements(&self) -> Vec<String> {
         let name = format!("{ADMIN_USER}@localhost");
         let hash = &self.hash;
@@ -101,7 +103,8 @@ impl AccountWatch {
     }
 
     async fn is_lost(&self) -> Result<bool, EngineError> {
-        // A query that hit the client's timeout would close this connection, and no new one could log in.
+        // Limit lock waits on the server. A client-side timeout would close this connection, and without the account no new one
+        // could log in.
         self.session.ask(DOING, WAIT).await?;
         let is_there = match self.session.ask(DOING, &self.account.question()).await {
             Err(error) if error.mysql_code() == Some(NO_SUCH_TABLE) => false,
@@ -123,8 +126,8 @@ impl AccountWatch {
     }
 }
 
-/// Puts the administrator's account back where users have removed or changed it. A server that takes writes also gets back the
-/// accounts of `leads` that went with it. True when that was done.
+/// Restores the administrator's account if users removed or changed it. On a primary, also restores the accounts that `leads`
+/// describes. True if anything was restored.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -142,7 +145,7 @@ pub async fn keep_own_accounts(
     if let Some(want) = leads {
         restore_shared_accounts(server, want).await?;
     }
-    // Last: its absence is what brings the rest about.
+    // Restore the administrator's account last: its absence triggers this repair, so an interrupted repair is repeated.
     watch.run_unlogged(&watch.account.statements()).await?;
     Ok(true)
 }
@@ -151,7 +154,8 @@ async fn restore_shared_accounts(
     server: &RunningMysql,
     want: &Bootstrap,
 ) -> Result<(), EngineError> {
-    // Clients that come through a gateway on this host are local ones, and other servers let local administrators in freely.
+    // Drop the local root and anonymous accounts that a dump may have imported. They often have no password, and clients of a
+    // gateway on this host count as local.
     let local = "SELECT CAST(User AS CHAR), CAST(Host AS CHAR) FROM mysql.user \
                  WHERE User IN ('root', '') AND Host IN ('localhost', '127.0.0.1', '::1')";
     for row in server.ask(DOING, local).await? {

@@ -7,11 +7,11 @@ use crate::install::MysqlVersion;
 
 pub(crate) const TIME_ZONE: &str = "time_zone";
 pub(crate) const ISOLATION: &str = "transaction_isolation";
-/// MariaDB has MySQL 8's name from version 11.1 on, and this one still.
+/// MariaDB's name for `transaction_isolation`. From 11.1 on it accepts both names.
 pub(crate) const MARIADB_ISOLATION: &str = "tx_isolation";
 pub(crate) const READ_ONLY: &str = "read_only";
 pub(crate) const INIT_CONNECT: &str = "init_connect";
-/// An option that no variable shows.
+/// A startup option that has no system variable, so its value cannot be queried.
 pub(crate) const HANDSHAKE: &str = "character_set_client_handshake";
 
 /// Whether a value switches something on.
@@ -53,7 +53,7 @@ pub(crate) fn fitting(
                 }
                 ("sql_mode", modes.join(","))
             }
-            // The names until MySQL 8.0.30, which many configurations have.
+            // Translate `utf8` to `utf8mb3`. MySQL used the old names until 8.0.30, and many configurations still do.
             name if is_of_characters(name) && (value == "utf8" || value.starts_with("utf8_")) => {
                 (name, value.replacen("utf8", "utf8mb3", 1))
             }
@@ -83,11 +83,11 @@ pub(crate) fn is_of_characters(name: &str) -> bool {
 /// option that it does not know.
 pub(crate) fn option_name(name: &str, value: &str) -> Option<String> {
     match name {
-        // A server knows the names of zones from its tables.
+        // Only a numeric offset goes into the file. Named time zones come from tables, and are set once the server runs.
         TIME_ZONE => value
             .starts_with(['+', '-'])
             .then(|| String::from("default_time_zone")),
-        // `read_only` depends on the role, and `init_connect` is tried first.
+        // These are set at runtime: `read_only` depends on the role, and `init_connect` must be tested first.
         READ_ONLY | INIT_CONNECT => None,
         _ => Some(format!("loose_{name}")),
     }

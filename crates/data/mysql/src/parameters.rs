@@ -18,7 +18,8 @@ const LACKING: &str = "this instance's engine does not have it";
 const UNKNOWN_VARIABLE: u16 = 1193;
 /// The errors for a variable that is read-only, and for one that an option of the start keeps as it is.
 pub(crate) const SET_AT_START: [u16; 2] = [1238, 1290];
-/// A server would take these while it runs, but only in part, or at a cost to its clients and backups.
+/// Dynamic parameters that we still apply only at a restart. Changing them online works only in part, or disturbs clients and
+/// backups.
 const LEFT_TO_A_START: [&str; 4] = [
     HANDSHAKE,
     "innodb_buffer_pool_size",
@@ -29,11 +30,11 @@ const LEFT_TO_A_START: [&str; 4] = [
 /// The results of applying parameters to a server.
 #[derive(Debug, Default)]
 pub(crate) struct Outcome {
-    /// The parameters that it was started with.
+    /// The parameters that the server was started with.
     started_with: BTreeMap<String, String>,
-    /// The parameters that it has turned out to take only when it starts.
+    /// The parameters that turned out to need a restart.
     set_at_start: BTreeSet<String>,
-    /// The parameters that were left out before it saw them.
+    /// The parameters that were dropped because this engine or version lacks them.
     unfitting: Vec<String>,
     without_effect: BTreeMap<String, String>,
     refused: BTreeMap<String, String>,
@@ -54,8 +55,8 @@ impl Outcome {
 }
 
 impl RunningMysql {
-    /// Gives the server other parameters: the dynamic ones at once, the others with its next start. A value that it refuses
-    /// keeps no other from it; see [`RunningMysql::settings_taken`].
+    /// Gives the server other parameters: the dynamic ones at once, the others with its next start. One refused value does not
+    /// block the others; see [`RunningMysql::settings_taken`].
     ///
     /// # Errors
     /// [`EngineError::Parameter`], [`EngineError::Io`], [`EngineError::Timeout`]; [`EngineError::Mysql`] when it does not answer.
@@ -87,7 +88,7 @@ impl RunningMysql {
 
     /// Sets every parameter that has another value in the server. Not every variable can stand in the configuration file.
     pub(crate) async fn take_all(&self, config: &MysqlConfig) -> Result<(), EngineError> {
-        // Twice, as one variable may be the bound of another.
+        // Apply the parameters in two passes, since one variable may limit another's value.
         for name in config.parameters.keys().chain(config.parameters.keys()) {
             self.take(config, name).await?;
         }
@@ -170,7 +171,7 @@ impl RunningMysql {
 
     /// The value that a server has chosen in place of the one that it was given.
     async fn adjusted(&self, name: &str, asked: &str) -> Result<Option<String>, EngineError> {
-        // Character sets have several names.
+        // Character sets and collations have aliases, so a different name does not mean a different value.
         if is_of_characters(name) {
             return Ok(None);
         }
@@ -198,7 +199,7 @@ impl RunningMysql {
         };
         let set = format!("SET GLOBAL {variable} = {set}");
         match name {
-            // Statements that fail there would lock every client out, and the followers too.
+            // Test the `init_connect` statements first. If they failed at login, they would lock out all clients and replicas.
             INIT_CONNECT if !value.is_empty() => self.ask_apart(DOING, &[value, &set]).await,
             READ_ONLY => self.ask_apart(DOING, &[WAIT, &set]).await,
             _ => self.run(DOING, &set).await,

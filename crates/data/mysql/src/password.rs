@@ -52,7 +52,8 @@ impl PasswordHash {
         })
     }
 
-    /// The clause after `IDENTIFIED` in a statement for this server. MySQL 8.0 has accounts that all clients know, as at AWS.
+    /// The clause after `IDENTIFIED` in a statement for this server. MySQL 8.0 gets native passwords, which all clients support,
+    /// as at AWS.
     pub(crate) fn identified(&self, flavour: Flavour, version: MysqlVersion) -> String {
         match (flavour, &self.sha2) {
             (Flavour::Mariadb, _) => format!("BY PASSWORD '{}'", self.native),
@@ -135,7 +136,7 @@ fn sha256_crypt(password: &[u8], salt: &[u8]) -> String {
     printed(&sum)
 }
 
-/// Three bytes make four digits, the lowest first. The order of the bytes is the scheme's.
+/// Encodes a digest in the base 64 of `crypt(3)`, with that scheme's byte order.
 fn printed(sum: &[u8; 32]) -> String {
     let mut text = String::with_capacity(DIGEST_CHARS);
     let mut print = |bytes: [u8; 3], digits: u32| {

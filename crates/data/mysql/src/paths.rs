@@ -25,7 +25,7 @@ use crate::flavour::Flavour;
 const SOCKET_NAME: &str = "mariadb.sock";
 /// The replication metadata files in a MariaDB follower's data folder. MySQL uses tables instead.
 const SOURCE_NOTES: [&str; 3] = ["master.info", "multi-master.info", "relay-log.info"];
-/// How the names of its relay logs, and of their list, begin: `relay_log` in the configuration.
+/// The file name prefix of the relay logs and their index: `relay_log` in the configuration.
 const RECEIVED: &str = "relay.";
 /// Name prefixes of the logs in the data folder: the binlog, InnoDB's, Aria's, and the relay log.
 const LOGS: [&str; 5] = [
@@ -114,7 +114,7 @@ impl MysqlPaths {
     /// [`EngineError::Io`].
     pub fn data_bytes(&self) -> Result<u64, EngineError> {
         let data = self.data();
-        // A database's folder has no point in its name, nor `#`.
+        // The log prefixes cannot match a database's folder, whose name has neither a dot nor `#`.
         let is_log = |path: &Path| {
             let name = path.to_string_lossy();
             LOGS.iter().any(|log| name.starts_with(log))
@@ -145,7 +145,7 @@ impl MysqlPaths {
         self.root().join("tmp")
     }
 
-    /// Written by `module/io_timing.h`.
+    /// The file with the server's I/O counts and times, which `module/io_timing.h` writes.
     pub(crate) fn io_totals(&self) -> PathBuf {
         self.folder.socket().join("io-totals")
     }

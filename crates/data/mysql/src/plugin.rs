@@ -23,9 +23,9 @@ use crate::tools::{option, run};
 
 /// One of our server plugins.
 struct Plugin {
-    /// Its file's name is how servers know it.
+    /// The plugin's file name, by which servers load it.
     name: &'static str,
-    /// Empty where this program was built without a C compiler.
+    /// The compiled plugin. Empty if this program was built without a C compiler.
     built: &'static [u8],
     trial: Trial,
     /// The feature that is lost if the plugin is unavailable.
@@ -51,9 +51,9 @@ enum Trial {
     Preload,
 }
 
-/// Also has a function (`first_statements`).
+/// The file name of the Aurora plugin, which also provides the function `aurora_version` (see `first_statements`).
 pub(crate) const AURORA_FILE: &str = "quorate_aurora.so";
-/// Older ones of MySQL cannot be told to make a function that may be there.
+/// The oldest MySQL that gets the Aurora plugin. Older versions lack `CREATE FUNCTION IF NOT EXISTS`.
 const AURORA_SINCE: MysqlVersion = MysqlVersion(8, 0, 29);
 
 static AURORA: Plugin = Plugin {
@@ -136,11 +136,11 @@ pub(crate) struct Plugins {
     flavour: Flavour,
     /// The plugin folder, which also has the installation's plugins.
     pub(crate) folder: PathBuf,
-    /// Whether drivers of Aurora's are answered.
+    /// Whether the plugin that answers Aurora drivers' queries is available.
     pub(crate) aurora: bool,
     /// Whether users can log in with tokens.
     pub(crate) tokens: bool,
-    /// Whether it keeps `SUPER` and `FILE` from users.
+    /// Whether the plugin that withholds `SUPER` and `FILE` from users is available.
     pub(crate) limits: bool,
 }
 
@@ -165,7 +165,7 @@ impl Plugins {
             .filter_map(|(has, plugin)| has.then_some(plugin))
     }
 
-    /// The folder for the host's version: its name says what is in it.
+    /// Sets the plugin folder's path, which is named after the server's version and the plugins in it.
     fn place(self, host: &MysqlHost) -> Plugins {
         let built: Vec<u8> = self
             .all()
@@ -209,7 +209,7 @@ impl MysqlHost {
 }
 
 impl Plugin {
-    /// Checks all that can be seen without a server.
+    /// Runs the plugin's compatibility checks that need no running server.
     fn check(&self, host: &MysqlHost) -> Result<(), String> {
         if self.built.is_empty() {
             return Err(String::from(
@@ -252,7 +252,7 @@ fn unmet_need(host: &MysqlHost, plugin: &Path) -> io::Result<Option<String>> {
     let plugin = plugin.to_string_lossy();
     let preload = format!("LD_PRELOAD={plugin}");
     let server = install.server.to_string_lossy();
-    // The options are for a loader that does not trace, and runs the program.
+    // The server options make the run harmless if the loader ignores the trace request and executes the program.
     let args = [
         "LD_TRACE_LOADED_OBJECTS=1",
         &preload,
@@ -270,7 +270,7 @@ fn unmet_need(host: &MysqlHost, plugin: &Path) -> io::Result<Option<String>> {
     Ok(unmet.map(|line| line.rsplit(": ").next().unwrap_or(line).to_owned()))
 }
 
-/// One trial at a time: servers that start together want the same folder.
+/// Serializes plugin installation and tests, since servers that start together use the same folder.
 static TRYING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
 /// The plugins available for the host's version, if any. Only cluster members get all of them. Each unavailable plugin is logged
@@ -300,7 +300,7 @@ pub(crate) async fn provide(
     if found.all().count() == 0 {
         return None;
     }
-    // Each has shown by itself that it fits.
+    // The combined folder needs no test: each plugin has passed its own.
     if !found.folder.is_dir()
         && let Err(error) = fill_whole(host, &found)
     {
@@ -372,7 +372,7 @@ fn keep(trial: &Path, folder: &Path) -> io::Result<()> {
     durable::sync_parent(folder)
 }
 
-/// Our plugins, and links to the installation's.
+/// Fills a plugin folder with our plugins, and with symlinks to the installation's.
 fn fill(host: &MysqlHost, folder: &Path, plugins: &Plugins) -> io::Result<()> {
     make_folder(&host.modules)?;
     if folder.exists() {

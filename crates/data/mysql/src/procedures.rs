@@ -66,8 +66,8 @@ const PROCEDURES: [(&str, &str); 9] = [
         "rds_innodb_buffer_pool_load_abort()",
         "SET GLOBAL innodb_buffer_pool_load_abort = ON",
     ),
-    // A follower's own settings are logged for nobody; its clients' connections end as it comes to lead. Its rows came with its
-    // source's, so both can be changed.
+    // On a replica this procedure writes without binlog, which is safe because a promotion disconnects its clients. The settings'
+    // rows exist on source and replica alike, so both can update them.
     (
         "rds_set_configuration(IN named VARCHAR(100), IN wanted BIGINT)",
         "BEGIN \
@@ -92,7 +92,7 @@ const PROCEDURES: [(&str, &str); 9] = [
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub(crate) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineError> {
     const DOING: &str = "create the procedures";
-    // Earlier versions made these two without their part for read replicas.
+    // Replace these two procedures if an earlier release created them without support for read replicas.
     let outdated = "SELECT CAST(routine_name AS CHAR) FROM information_schema.routines WHERE routine_schema = 'mysql' \
         AND routine_name IN ('rds_start_replication', 'rds_stop_replication') AND routine_definition NOT LIKE '% REPLICA;%'";
     for row in server.ask(DOING, outdated).await? {
@@ -155,7 +155,7 @@ pub async fn keep_configuration(server: &RunningMysql) -> Result<(), EngineError
 pub(crate) async fn configured(server: &RunningMysql, name: &str) -> Result<u64, EngineError> {
     let asked = format!("SELECT CAST(value AS CHAR) AS value FROM {TABLE} WHERE name = '{name}'");
     let rows = match server.ask("read the users' configuration", &asked).await {
-        // An earlier version made the server, and it only follows; or somebody dropped the table.
+        // The settings table is missing on a replica that an earlier release created, or if a user dropped it.
         Err(error) if error.mysql_code() == Some(super::standby::NO_SUCH_TABLE) => return Ok(0),
         rows => rows?,
     };

@@ -22,7 +22,8 @@ use crate::gtid_set::GtidSet;
 pub struct BinlogLeg {
     /// Its files, in order.
     pub files: Vec<BinlogFile>,
-    /// Whether it was archived after the restore's target time. The log between the leg before and this one is then not at hand.
+    /// Whether this binlog was archived after the restore's target time. The log between the previous member's binlog and this
+    /// one was then not fetched.
     pub is_later: bool,
     /// When its end was archived, where that is known.
     pub archived_at: Option<UnixMillis>,
@@ -61,7 +62,8 @@ pub(crate) struct Relay {
     pub(crate) files: Vec<String>,
     /// The transactions that the copy has once they are applied.
     pub(crate) reached: GtidSet,
-    /// How many of them end with a rollback, after changes that none undoes. MariaDB's applier does not always count these.
+    /// The number of transactions that end in `ROLLBACK` after non-transactional changes. MariaDB's applier does not always count
+    /// these.
     pub(crate) rollbacks: u64,
     pub(crate) events: EventOrders,
 }
@@ -100,7 +102,8 @@ impl Relay {
         let previous_of =
             |file: Option<&BinlogFile>| file.map(|file| previous(&file.path)).transpose();
         for (at, leg) in legs.iter().enumerate() {
-            // A leader that died may have logged what its successor never got, or what it undid itself at its next start.
+            // A crashed primary's binlog may end with transactions that its successor never got, or that it rolled back at its
+            // next start.
             relay.late_us = late_us(to, leg.archived_at);
             let of_leg = previous_of(leg.files.first().filter(|_| leg.is_later))?;
             if of_leg.is_some_and(|before| !relay.reached.covers(&before)) {
@@ -123,7 +126,8 @@ impl Relay {
         Ok(relay)
     }
 
-    /// Writes what counts of one file as one relay log. The next file and the next leg say which transactions they follow.
+    /// Copies the needed transactions of one binlog file into a relay log. The starting GTIDs of the next file and of the next
+    /// member's binlog bound them.
     fn add(
         &mut self,
         file: &BinlogFile,
@@ -157,7 +161,8 @@ impl Relay {
                         break Left::AtTargetTime;
                     } else if is_wanted {
                         if !has_any && begun.server != ONE_SEQUENCE {
-                            // Without it MySQL 8.4 removes a last file that begins with a change outside InnoDB, as if torn.
+                            // Start with a rotate event. Otherwise MySQL 8.4 removes a last relay log that begins with a change
+                            // outside InnoDB, as if torn.
                             out.write_all(&start_of_stream(self.files.len() + 1))?;
                         }
                         self.count(&begun);
@@ -185,7 +190,7 @@ impl Relay {
     }
 
     fn count(&mut self, begun: &Transaction) {
-        // MariaDB's position stands for all below it.
+        // A MariaDB GTID position implies all lower sequence numbers.
         let first = if begun.server == ONE_SEQUENCE {
             1
         } else {
@@ -195,8 +200,8 @@ impl Relay {
     }
 }
 
-/// MariaDB's whole seconds make a target time within a second include all of that second, and one at its start none of it. A time
-/// long after the log was archived is one that a session has set, and says nothing.
+/// The range of transaction timestamps that count as after the restore's target. Timestamps long after the log was archived were
+/// set by a session, and are excluded. MariaDB logs whole seconds, so a target inside a second restores all of that second.
 fn late_us(to: Option<UnixMillis>, archived_at: Option<UnixMillis>) -> Range<u64> {
     const ARCHIVING_MAX_MS: u64 = 60_000;
     let us = |ms: Option<u64>| ms.map_or(u64::MAX, |ms| ms.saturating_mul(1_000));

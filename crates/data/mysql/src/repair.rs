@@ -24,7 +24,8 @@ const WAS_CLOSED: &str = "Table is already up to date";
 const TABLES: &str = "SELECT CAST(table_schema AS CHAR), CAST(table_name AS CHAR) FROM information_schema.tables \
     WHERE engine IN ('MyISAM', 'Aria') AND table_schema NOT IN ('information_schema', 'mysql')";
 
-/// Repairs what needs it. A table that cannot be repaired stops the applier when it is used, and the follower is then copied afresh.
+/// Repairs the MyISAM and Aria tables that were not closed cleanly. A table that cannot be repaired stops the applier when it is
+/// used, and the follower is then copied afresh.
 pub(crate) async fn repair_tables(server: &RunningMysql) -> Result<(), EngineError> {
     let data = server.paths().data();
     let is_needed = blocking(move || any_table_file(&data, is_open_index)).await;
@@ -40,7 +41,8 @@ pub(crate) async fn repair_tables(server: &RunningMysql) -> Result<(), EngineErr
     for row in session.ask_within(TABLE_MAX, DOING, TABLES).await? {
         let (database, name): (String, String) = mysql_async::from_row(row);
         let table = format!("{}.{}", identifier(&database), identifier(&name));
-        // The check itself passes an index that is behind, as long as it has as many entries as the table has rows.
+        // Repair every table that was left open, even if it passes the check. A stale index passes as long as its entry count
+        // matches the rows.
         if verdict(format!("CHECK TABLE {table} FAST")).await? != WAS_CLOSED {
             let verdict = verdict(format!("REPAIR NO_WRITE_TO_BINLOG TABLE {table}")).await?;
             tracing::info!(table, verdict, "a table that was not closed is repaired");
@@ -49,7 +51,8 @@ pub(crate) async fn repair_tables(server: &RunningMysql) -> Result<(), EngineErr
     Ok(())
 }
 
-/// Reads the file, as MariaDB would open every table to tell its engine.
+/// Whether a MyISAM or Aria index file was left open. Reads the file directly, since an SQL query would make MariaDB open every
+/// table.
 fn is_open_index(file: &Path) -> io::Result<bool> {
     /// Where the head of an index file counts the writers that have not closed it.
     const OPEN_COUNT_AT: u64 = 24;

@@ -28,12 +28,13 @@ const DOING: &str = "replay the binary log";
 /// The file name prefix of the relay logs of the channel `restore`. A separate channel avoids any replication metadata in the
 /// backup.
 const RELAY_STEM: &str = "relay-restore";
-/// Each file of MySQL's log starts the clock of its parallel applier anew. An earlier one stops there with error 1755.
+/// The first MySQL that can replay in parallel. Each binlog file resets the applier's logical clock, at which older versions stop
+/// with error 1755.
 const PARALLEL_SINCE: MysqlVersion = MysqlVersion(8, 4, 0);
 
 /// The statements and status columns of the restore's replication channel.
 struct Channel {
-    /// Followed by the first file and its position.
+    /// The start of the statement that configures the channel. The first relay log's name and position are appended.
     change: &'static str,
     changed: &'static str,
     start: &'static str,
@@ -43,7 +44,7 @@ struct Channel {
     end: [&'static str; 2],
 }
 
-/// Its source is never contacted: only the applier is started.
+/// MariaDB's statements for the restore channel. Only the applier is started, so no source is ever contacted.
 const OF_MARIADB: Channel = Channel {
     change: "CHANGE MASTER 'restore' TO MASTER_HOST = 'localhost', MASTER_USE_GTID = no,",
     changed: "",
@@ -108,7 +109,7 @@ impl MysqlServer {
         until: Until,
     ) -> Result<(), EngineError> {
         config.role = MysqlRole::Writer {
-            // A copy whose replay is cut short is thrown away.
+            // No doublewrite buffer is needed: a copy whose replay is interrupted is discarded.
             doublewrite: false,
             in_order: false,
             // Applied transactions go into its own binlog, which determines where later transactions are numbered from.
@@ -124,7 +125,7 @@ impl MysqlServer {
         if !relay.files.is_empty() {
             self.list_relay_logs(&relay)?;
             apply(&running, &relay).await?;
-            // The applier holds every event that it creates or alters as one that must not run.
+            // Enable scheduled events again: the applier disables each one that it creates or alters.
             wake_events(&running, &relay.events).await?;
         }
         running.process().stop(STOP_MAX).await?;
@@ -173,7 +174,7 @@ async fn apply(server: &RunningMysql, relay: &Relay) -> Result<(), EngineError> 
     ] {
         server.run(DOING, sql).await?;
     }
-    // MySQL cuts off what it takes for torn, and its applier would then wait for ever.
+    // Detect a shrunken relay log: MySQL truncates one that it considers torn, and its applier would then wait forever.
     if sizes().iter().zip(&written).any(|(now, then)| now < then) {
         let why = String::from("the server has discarded a part of it");
         return Err(EngineError::Replay { why });
@@ -205,7 +206,7 @@ async fn has_applied(
     let has_read_all = get(channel.state).contains("has read all relay log");
     let mut has = transactions_of(server).await?;
     match server.flavour() {
-        // Its workers may still be busy when all is read.
+        // On MySQL, compare GTIDs: parallel workers may still be applying after the whole relay log is read.
         Flavour::Mysql => Ok(has.covers(&relay.reached)),
         Flavour::Mariadb if !has_read_all => Ok(false),
         Flavour::Mariadb => {

@@ -46,7 +46,7 @@ pub struct RunningMysql {
     pub(crate) additions: Additions,
     pub(crate) outcome: Mutex<Outcome>,
     started: Started,
-    /// Whether it started as a follower with MEMORY tables.
+    /// Whether the server started as a replica with MEMORY tables, and so lacks some of their rows.
     lacks_memory_rows: bool,
     admin: AdminConnection,
     /// Whether the server has errant transactions, which its intended source lacks.
@@ -165,13 +165,13 @@ impl RunningMysql {
         self.process.stop(within).await
     }
 
-    /// Ends what would hold a stop up.
+    /// Drains the commits and connections that would delay a shutdown.
     async fn quiet_down(&self) -> Result<(), EngineError> {
         const DOING: &str = "prepare a stop";
         let has_standby = waits(self).await?;
         if has_standby {
-            // A server that stops hears its standby no more, and waits for ever for the commits that wait for it. This returns once
-            // there are none.
+            // Wait for pending commits by setting `read_only`. A stopping server no longer receives its standby's
+            // acknowledgements, and would wait for them forever.
             self.run(DOING, "SET GLOBAL read_only = 1").await?;
         }
         // A MySQL with followers waits up to eight seconds for idle clients. Followers go on from where they are.
@@ -218,7 +218,8 @@ impl RunningMysql {
                         memory_tables::forget_dropped(self).await?;
                         repair_tables(self).await?;
                     }
-                    // A former primary or its snapshot may have it. A failure must not keep the server from starting.
+                    // Drop the role that bypasses `read_only`, which a former primary or its snapshot may still have. A failure
+                    // must not block the start.
                     if config.aurora.is_none()
                         && let Err(error) = self.drop_free_storage_role().await
                     {
@@ -229,7 +230,7 @@ impl RunningMysql {
                 Ok(Err(error @ mysql_async::Error::Server(_))) => {
                     return Err(mysql_error("connect as the administrator")(error));
                 }
-                // It does not listen yet, or hangs up as it ends.
+                // The server is not listening yet, or closed the connection while exiting.
                 Ok(Err(_)) => {}
                 Err(_) => {
                     return Err(EngineError::NotReady {
@@ -244,7 +245,7 @@ impl RunningMysql {
         }
     }
 
-    /// Has a server that follows nobody any more take writes.
+    /// Makes a server writable after its replication has been stopped.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Parameter`].
@@ -255,7 +256,7 @@ impl RunningMysql {
         let answers = self.flavour().word("rpl_semi_sync_slave_enabled");
         self.run(doing, &format!("SET GLOBAL {answers} = 0"))
             .await?;
-        // Its own values are the right ones from here on.
+        // Clear the divergence marker: as the primary, this server's data is authoritative.
         durable::remove(&self.paths.data().join(DIFFERS)).map_err(EngineError::io(doing))?;
         if self.lacks_memory_rows {
             memory_tables::empty_all(self).await?;
@@ -282,7 +283,7 @@ impl RunningMysql {
         let doing = "stop taking writes";
         self.applying().lock().await.take();
         self.run(doing, "SET GLOBAL event_scheduler = OFF").await?;
-        // Their locks would hold up `read_only`, which is set once all commits have ended.
+        // Disconnect clients first: their locks would block `read_only`, which waits for all commits to end.
         self.end_clients(doing).await?;
         self.ask_apart(doing, &[crate::writes::WAIT, "SET GLOBAL read_only = 1"])
             .await?;
@@ -317,8 +318,8 @@ impl RunningMysql {
         .await
     }
 
-    /// Ends the connections of clients, as a promotion does at AWS: a session may have been told to log nothing while that was
-    /// right.
+    /// Disconnects all clients, as a promotion does at AWS. A session may still have the binlog disabled from the server's time
+    /// as a replica.
     async fn end_clients(&self, doing: &str) -> Result<(), EngineError> {
         self.end_connections(doing, &of_clients()).await
     }
@@ -347,7 +348,7 @@ impl RunningMysql {
         for row in self.ask(doing, &found).await? {
             let (id,): (String,) = mysql_async::from_row(row);
             match self.run(doing, &format!("KILL {id}")).await {
-                // It has gone by itself.
+                // The connection has already closed.
                 Err(error) if error.mysql_code() == Some(NO_SUCH_THREAD) => {}
                 killed => killed?,
             }

@@ -18,7 +18,7 @@ pub(crate) struct ScannedThrough {
 }
 
 impl ScannedThrough {
-    /// For a server that has just started, and has begun a file for this run.
+    /// The initial scan position for a server that has just started and opened a new binlog file.
     fn nothing(data: &Path) -> io::Result<ScannedThrough> {
         Ok(ScannedThrough {
             file: log_files(data)?.pop().unwrap_or_default(),
@@ -41,8 +41,8 @@ impl ScannedThrough {
     }
 }
 
-/// Has `find` read each statement since the last call, and `conclude` make the answer of what it found. After an error they are
-/// read again.
+/// Scans the statements logged since the last call with `find`, and passes the findings to `conclude`. After an error the same
+/// statements are scanned again.
 pub(crate) async fn scan_through<Found: Ord + 'static, Answer: Send + 'static>(
     server: &RunningMysql,
     find: fn(Flavour, &[u8]) -> Option<Found>,

@@ -176,7 +176,7 @@ pub(crate) fn uuid(server_id: u32) -> String {
     format!("00000000-0000-4000-8000-0000{server_id:08x}")
 }
 
-/// The statements that the server runs before it accepts connections. Nothing of it is logged for followers: each has its own.
+/// The statements that the server runs before it accepts connections. They are not replicated: each server runs its own.
 fn first_statements(
     flavour: Flavour,
     additions: &Additions,
@@ -189,7 +189,7 @@ fn first_statements(
         admin.statements().join(";\n")
     );
     if additions.plugins.as_ref().is_some_and(|p| p.aurora) {
-        // The function stays in the server's memory when its row is gone, and a dump has nothing of it.
+        // Load `aurora_version`, then delete its row in `mysql.func`. The function stays loaded, but does not appear in dumps.
         let function = format!(
             "CREATE FUNCTION IF NOT EXISTS aurora_version RETURNS STRING SONAME '{}';\n\
              DELETE FROM mysql.func WHERE name = 'aurora_version';\n",

@@ -11,8 +11,8 @@ use crate::standby::USER_PREFIX;
 use crate::{Flavour, REPLICATION_USER};
 
 const DOING: &str = "read the sessions";
-/// Without its Performance Schema, MySQL lists no lock waits. Every queue ends at a transaction that has locks and does not wait,
-/// so the blocker is known if only one of those is as old as the wait.
+/// Infers who blocks each lock wait. Without its Performance Schema, MySQL lists no lock waits. Every queue ends at a transaction
+/// that has locks and does not wait, so the blocker is known if only one of those is as old as the wait.
 const ONLY_HOLDERS: &str = "SELECT r.trx_mysql_thread_id, MIN(b.trx_mysql_thread_id) FROM information_schema.innodb_trx r
     JOIN information_schema.innodb_trx b ON b.trx_wait_started IS NULL AND b.trx_rows_locked > 0 AND b.trx_started <= r.trx_wait_started
     GROUP BY 1 HAVING COUNT(*) = 1";

@@ -20,7 +20,7 @@ use crate::{
 /// Bytes of the administrator's password, which each start makes anew.
 const ADMIN_PASSWORD_BYTES: usize = 24;
 
-/// A password for the administrator of a server, until that ends.
+/// Generates a random administrator password, valid for one run of a server.
 #[must_use]
 pub fn admin_password() -> String {
     let mut bytes = [0; ADMIN_PASSWORD_BYTES];
@@ -142,7 +142,7 @@ impl SqlServer for RunningMysql {
     }
 
     async fn send_rest(&self, _within: Duration) -> Result<(), EngineError> {
-        // A graceful shutdown could acknowledge commits that no standby has.
+        // Deliberately do nothing: a graceful shutdown could acknowledge commits that no standby has.
         Ok(())
     }
 
@@ -190,7 +190,7 @@ impl SqlServer for RunningMysql {
     }
 
     async fn release_archived(&self, _archived: &LogPlace) -> Result<(), EngineError> {
-        // `keep_logs` is told how long to keep it.
+        // Nothing to do: `keep_logs` controls binlog retention by age.
         Ok(())
     }
 

@@ -20,9 +20,9 @@ use crate::running::RunningMysql;
 
 /// The name prefix of all standby accounts.
 pub(crate) const USER_PREFIX: &str = "rdsstandby_";
-/// How long a commit waits in all: ten years, in milliseconds.
+/// The semi-synchronous timeout that stands for "forever": ten years, in milliseconds.
 pub(crate) const FOREVER_MS: &str = "315360000000";
-/// The most that MySQL takes: seven weeks. A writer that has lost its node for so long is long dead.
+/// MySQL's largest semi-synchronous timeout: seven weeks. A primary that loses its node is killed long before that.
 pub(crate) const MYSQL_FOREVER_MS: &str = "4294967295";
 /// How long a commit may wait for a follower that may still be far behind.
 const LISTEN_MS: &str = "100";
@@ -47,7 +47,7 @@ pub fn standby_user(life: &str) -> String {
 /// A writer's semi-synchronous replication status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct StandbyState {
-    /// Whether it is connected.
+    /// Whether the standby is connected.
     pub connected: bool,
     /// The number of acknowledgements received.
     pub answers: u64,
@@ -85,7 +85,7 @@ pub async fn admit_standby(
     );
     for thread in names(&server.ask(DOING, &connected).await?) {
         match server.run(DOING, &format!("KILL {thread}")).await {
-            // It has gone by itself.
+            // The connection has already closed.
             Err(error) if error.mysql_code() == Some(NO_SUCH_THREAD) => {}
             killed => killed?,
         }
@@ -125,7 +125,8 @@ pub async fn commit_once(server: &RunningMysql) -> Result<(), EngineError> {
     briefly(probe(server)).await
 }
 
-/// Does not wait long for a write: the node alone ends a wait for a standby that is gone. The server goes on with it by itself.
+/// Runs a write, but stops waiting for it after a short timeout while the server carries on. The node must not block: only it can
+/// end a commit's wait for a dead standby.
 pub(crate) async fn briefly(
     write: impl Future<Output = Result<(), EngineError>>,
 ) -> Result<(), EngineError> {
@@ -133,7 +134,7 @@ pub(crate) async fn briefly(
     asked.await.unwrap_or(Ok(()))
 }
 
-/// A commit of our own. Its table is missing at first, and whenever a user drops it.
+/// Commits a heartbeat row. Creates the heartbeat table if it is missing, as at first or after a user dropped it.
 async fn probe(server: &RunningMysql) -> Result<(), EngineError> {
     const DOING: &str = "ask the standby";
     match server.run(DOING, PROBE).await {
@@ -145,7 +146,7 @@ async fn probe(server: &RunningMysql) -> Result<(), EngineError> {
     }
 }
 
-/// Has every commit wait for the standby, and returns when that holds for all that were made before, too.
+/// Makes every commit wait for the standby, and returns once the standby also has all earlier commits.
 ///
 /// # Errors
 /// [`EngineError::Mysql`]; [`EngineError::Timeout`] after `within`. Commits may wait then: see [`go_on_alone`].
@@ -161,7 +162,8 @@ pub async fn wait_for_standby(server: &RunningMysql, within: Duration) -> Result
 
 async fn pass_barrier(server: &RunningMysql) -> Result<(), EngineError> {
     if !waits(server).await? {
-        // A server waits from when it is told to; while it only listens, it may be a long time until it does.
+        // Switch semi-synchronous replication off and on, so that commits wait at once. A server that has fallen back to
+        // asynchronous mode may take long to return by itself.
         let forever = forever(server);
         set(server, forever, false).await?;
         set(server, forever, true).await?;
@@ -170,7 +172,7 @@ async fn pass_barrier(server: &RunningMysql) -> Result<(), EngineError> {
         let before = Counters::read(server).await?;
         probe(server).await?;
         let after = Counters::read(server).await?;
-        // A commit that did not wait to the end may have been the probe, or one before it.
+        // The probe proves the standby in sync only if no commit completed unacknowledged meanwhile.
         if after.is_on && after.alone == before.alone {
             return Ok(());
         }
@@ -239,7 +241,7 @@ impl Counters {
     async fn read(server: &RunningMysql) -> Result<Counters, EngineError> {
         let (prefix, answers) = match server.flavour() {
             Flavour::Mariadb => ("Rpl_semi_sync_master_", "get_ack"),
-            // It counts the commits that were acknowledged.
+            // MySQL counts acknowledged commits instead of acknowledgements.
             Flavour::Mysql => ("Rpl_semi_sync_source_", "yes_tx"),
         };
         let ask = format!("SHOW GLOBAL STATUS LIKE '{prefix}%'");

@@ -10,24 +10,26 @@ pub(crate) const CHARACTER_SET: &str = "utf8mb4";
 
 /// The plugins that a server loads, with semicolons after each.
 pub(crate) const LOADED: &str = "plugin_load_add";
-/// MariaDB has semi-synchronous replication built in. The last one copies the data for snapshots.
+/// The stock plugins that MySQL loads: semi-synchronous replication, which MariaDB has built in, and the clone plugin for
+/// snapshots.
 const OF_MYSQL_LOADED: &str = "semisync_source.so;semisync_replica.so;mysql_clone.so;";
 
 type Settings = &'static [(&'static str, &'static str)];
 
 /// Settings that parameters cannot override.
 const OWNED: Settings = &[
-    // In the first binary log after a start a server looks for what it has to commit or roll back: short ones are read fast.
+    // Small binlog files keep crash recovery fast, since it scans the last file for transactions to commit or roll back.
     ("max_binlog_size", "64M"),
     ("innodb_page_size", PAGE_BYTES),
-    // A server removes old logs as it starts, however long it was off. `log_retention` sets the age once it runs.
+    // Start without binlog expiry, or a server that was off for long would purge needed logs. `log_retention` sets the age once
+    // it runs.
     ("binlog_expire_logs_seconds", "0"),
     ("log_bin", "binlog"),
     ("log_bin_index", "binlog.index"),
     ("relay_log", "relay"),
     ("relay_log_index", "relay.index"),
     ("skip_name_resolve", "ON"),
-    // Outside of the data folder: nothing in it is worth to be kept.
+    // Keep the temporary tablespace outside the data folder, since it need not be preserved.
     ("innodb_temp_data_file_path", "../tmp/ibtmp1:12M:autoextend"),
 ];
 
@@ -42,13 +44,14 @@ const OF_MARIADB: Settings = &[
     ("rpl_semi_sync_master_timeout", FOREVER_MS),
     ("rpl_semi_sync_master_wait_no_slave", "ON"),
     ("rpl_semi_sync_master_wait_point", "AFTER_SYNC"),
-    // A standby that is promoted first tries to say goodbye to its primary, which may be paused. 0 would be for ever.
+    // Bound the time that a promoted standby spends closing its session on the old primary, which may be paused. 0 would wait
+    // forever.
     ("rpl_semi_sync_slave_kill_conn_timeout", "1"),
     // A follower reconnects after this many seconds of silence.
     ("slave_net_timeout", "10"),
     ("symbolic_links", "OFF"),
     ("log_warnings", "2"),
-    // Replicated statements contain password hashes, the master user's too.
+    // Keep replicated statements out of the general log: they contain password hashes, the master user's too.
     ("log_disabled_statements", "slave,sp"),
     ("log_slow_disabled_statements", "slave,sp"),
     ("feedback", "OFF"),
@@ -69,7 +72,7 @@ const OF_MYSQL: Settings = &[
     ("rpl_semi_sync_source_wait_no_replica", "ON"),
     ("rpl_semi_sync_source_wait_point", "AFTER_SYNC"),
     ("replica_net_timeout", "10"),
-    // The protocol of the X plugin has a port of its own.
+    // Disable the X plugin, which would listen on a port of its own.
     ("mysqlx", "OFF"),
     // The authentication plugin of older clients: 8.0 makes accounts of that kind, as at AWS, 8.4 has it and does not load it by
     // itself.
@@ -83,19 +86,21 @@ const OF_MYSQL: Settings = &[
 /// Defaults that parameters can override.
 const DEFAULTS: Settings = &[
     ("character_set_server", CHARACTER_SET),
-    // As MySQL has it.
+    // Enable the event scheduler, as MySQL does by default.
     (EVENT_SCHEDULER, "ON"),
     ("innodb_buffer_pool_size", "134217728"),
-    // Rows are logged, so what a function does is too, whatever it says of itself. Otherwise only a superuser makes triggers.
+    // Lets users without `SUPER` create functions and triggers. It is safe with row-based logging, even for non-deterministic
+    // functions.
     ("log_bin_trust_function_creators", "ON"),
 ];
 
 const DEFAULTS_OF_MYSQL: Settings = &[
-    // Clients load files of their own, as in MariaDB.
+    // Allow `LOAD DATA LOCAL`, as MariaDB does by default.
     ("local_infile", "ON"),
-    // As before 9.6. Otherwise 9.7 does not cascade the deletion in a REPLACE while its followers do, and so they lose rows.
+    // Keep foreign keys in InnoDB, as before 9.6. Otherwise 9.7 does not cascade the deletion in a REPLACE while its followers
+    // do, and so they lose rows.
     ("loose_innodb_native_foreign_keys", "ON"),
-    // As at AWS. MySQL's own default takes some 200 MB.
+    // The Performance Schema is off, as at AWS. It would take some 200 MB.
     ("performance_schema", "OFF"),
 ];
 

@@ -105,7 +105,7 @@ impl RunningMysql {
         let session = self.session();
         for sql in std::iter::once(WAIT).chain(locks.iter().map(String::as_str)) {
             match session.ask("lock the tables for a copy", sql).await {
-                // A client may hold a lock for hours. InnoDB's tables are whole in the copy all the same.
+                // Go on without the lock, which a client may hold for hours. InnoDB's tables are consistent in the copy anyway.
                 Err(error)
                     if matches!(error.mysql_code(), Some(LOCK_WAIT_TIMEOUT | NO_SUCH_TABLE)) =>
                 {

@@ -19,7 +19,8 @@ use crate::{ADMIN_USER, REPLICATION_USER};
 
 /// The file that `innodb_temp_data_file_path` names.
 const SHARED: &str = "ibtmp1";
-/// A rollback can take much longer, and other sessions' files must be watched meanwhile.
+/// How long to wait for killed sessions to end. Their rollback can take much longer, and other sessions' files must be watched
+/// meanwhile.
 const END_WAIT: Duration = Duration::from_secs(1);
 const END_POLL: Duration = Duration::from_millis(10);
 
@@ -50,7 +51,7 @@ fn nameless_bytes(pid: u32) -> io::Result<u64> {
     let mut bytes = 0;
     for open in fs::read_dir(format!("/proc/{pid}/fd"))? {
         match bytes_if_nameless(&open?.path()) {
-            // It was closed meanwhile.
+            // The file was closed meanwhile.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             measured => bytes += measured?,
         }
@@ -59,7 +60,7 @@ fn nameless_bytes(pid: u32) -> io::Result<u64> {
 }
 
 fn bytes_if_nameless(descriptor: &Path) -> io::Result<u64> {
-    // The name comes first: other files may lie in an Aurora member's mount, which can hang.
+    // Check the file's name before calling stat: other open files may be on an Aurora member's FUSE mount, which can hang.
     let target = fs::read_link(descriptor)?;
     let is_nameless = target
         .parent()
@@ -71,7 +72,8 @@ fn bytes_if_nameless(descriptor: &Path) -> io::Result<u64> {
     Ok(fs::metadata(descriptor)?.blocks() * BLOCK_BYTES)
 }
 
-/// A container's root lacks `CAP_SYS_PTRACE`, so it reads as the engine's account. Only one short-lived thread takes those ids.
+/// Measures a process's deleted temporary files as the engine's account, because root in a container lacks `CAP_SYS_PTRACE`. Only
+/// one short-lived thread switches its ids.
 fn nameless_bytes_as(account: &EngineAccount, pid: u32) -> io::Result<u64> {
     let uid = Uid::from_raw(account.uid());
     let gid = Gid::from_raw(account.gid());

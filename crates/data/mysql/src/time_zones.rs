@@ -13,11 +13,11 @@ use quorate_engines::zone_names::{ZoneSource, missing_zones};
 use crate::admin::literal;
 use crate::running::RunningMysql;
 
-/// The server computes with seconds that fit into 32 bits.
+/// The latest time zone transition to load: the server's timestamps are 32-bit seconds.
 const SECONDS_MAX: i64 = i32::MAX as i64;
 /// Rows in one statement: a few hundred kilobytes, which fit into a packet.
 const ROWS_MAX: usize = 10_000;
-/// The same zones again under other names, with and without leap seconds.
+/// Prefixes of zone names to skip. They duplicate the other zones, without and with leap seconds.
 const COPIES: [&str; 2] = ["posix/", "right/"];
 
 /// The rows of the time zone tables, from 1970 on: the server converts nothing older.
@@ -30,13 +30,13 @@ struct Tables {
     transitions: Vec<String>,
 }
 
-/// Fills the tables of a server that takes writes, where they are empty.
+/// Loads a primary's time zone tables, if they are empty.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub(crate) async fn load_time_zones(server: &RunningMysql) -> Result<(), EngineError> {
     const DOING: &str = "load the time zones";
-    // Written last, so that one who was interrupted begins again.
+    // `time_zone_name` is filled last, so an interrupted load leaves it empty and is repeated.
     let there = server.ask(DOING, "SELECT 1 FROM mysql.time_zone_name LIMIT 1");
     if !there.await?.is_empty() {
         return server.take_time_zone().await;
@@ -86,7 +86,7 @@ impl Tables {
         Ok(tables)
     }
 
-    /// Names of one zone share its rows.
+    /// Adds a named time zone. Aliases of one zone share its rows.
     fn add(&mut self, name: &str, zone: &tz::TimeZone) -> Result<(), EngineError> {
         let changes = Changes::of(zone);
         let id = match self.known.get(&changes) {
@@ -103,7 +103,7 @@ impl Tables {
     }
 }
 
-/// A zone as the server knows it.
+/// A time zone's offsets and transitions, as the server's tables store them.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct Changes {
     /// Seconds from UTC, whether that is summer time, and how it is called. The first one is in force at the beginning.

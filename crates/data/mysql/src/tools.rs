@@ -46,7 +46,7 @@ pub async fn install_in_place(
             .as_slice(),
         ),
         Flavour::Mysql => {
-            // It would make an administrator without a password.
+            // Drop the passwordless root account that `--initialize-insecure` creates.
             let first = paths.init_file();
             host.account
                 .write_private(&first, "DROP USER root@localhost;\n")?;

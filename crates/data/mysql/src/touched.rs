@@ -29,10 +29,10 @@ pub(crate) struct Touched {
     unsure: BTreeSet<(String, String)>,
     /// Tables whose rows were changed after the snapshot.
     later: BTreeSet<(String, String)>,
-    /// All words of statements, among which are the names of what they changed.
+    /// Every word of the logged statements, as a superset of the table names that they changed.
     named: BTreeSet<String>,
     dropped_databases: BTreeSet<String>,
-    /// The commit of a prepared transaction does not say which tables it changes.
+    /// Set if any table may have changed: the commit of a prepared transaction does not name its tables.
     is_anything_unsure: bool,
 }
 
@@ -53,7 +53,7 @@ impl Touched {
                 .filter(|until| until.file == *file);
             while let Some(event) = log.next_event()? {
                 if let Event::Begin(begun) = event {
-                    // A replay ends before the first transaction that is not seen.
+                    // A replay stops at the first transaction outside the snapshot, so all later ones count as unseen too.
                     is_seen &= window.seen.contains(&begun.server, begun.number);
                     is_unsure &= until.is_none_or(|until| log.position() < until.position);
                     is_near = is_seen || is_unsure;
@@ -87,12 +87,12 @@ impl Touched {
         }
     }
 
-    /// Whether the snapshot may have rows of transactions that it does not have for certain.
+    /// Whether rows were changed by transactions that the snapshot may or may not include.
     pub(crate) fn has_unsure_rows(&self) -> bool {
         !self.unsure.is_empty()
     }
 
-    /// Whether a table may have been read in another state than that of the transactions that were seen.
+    /// Whether a table's checksum may differ from the state that replaying the snapshot's transactions gives.
     pub(crate) fn may_differ(&self, database: &str, table: &str, is_outside_innodb: bool) -> bool {
         let name = (database.to_lowercase(), table.to_lowercase());
         self.is_anything_unsure
@@ -100,7 +100,7 @@ impl Touched {
             || (is_outside_innodb && self.later.contains(&name))
             || self.dropped_databases.contains(&name.0)
             || self.named.contains(&name.1)
-            // A statement may have such a name in its client's character set.
+            // Any statement may have named a non-ASCII table in another character set, which would not match here.
             || (!table.is_ascii() && !self.named.is_empty())
     }
 }

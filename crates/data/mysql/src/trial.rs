@@ -1,4 +1,4 @@
-//! The trial of a MySQL or MariaDB.
+//! The smoke test of a MySQL or MariaDB installation.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -14,7 +14,7 @@ use crate::{
     password_hash, server_id, sha2_hash,
 };
 
-/// Tries a MySQL or MariaDB. Returns what it cannot do, one sentence each.
+/// Smoke-tests a MySQL or MariaDB installation. Returns the features that it lacks, one sentence each.
 ///
 /// # Errors
 /// When it cannot start, be copied or be followed.
@@ -45,7 +45,7 @@ pub async fn try_mysql(
         .await
 }
 
-/// The variables of a MySQL or MariaDB, asked of a server that is made for it.
+/// Lists the system variables of a MySQL or MariaDB installation, by querying a temporary server.
 ///
 /// # Errors
 /// When it cannot start or does not answer.

@@ -17,7 +17,8 @@ use crate::follow::executed_by;
 use crate::gtid_set::GtidSet;
 use crate::paths::MysqlPaths;
 
-/// Has the next start of a server undo what the one at `leader` lacks. A server that ended in good order has nothing to undo.
+/// Truncates a crashed primary's binlog, so that its next start rolls back the transactions that `leader` lacks. After a clean
+/// shutdown there are none.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`] when the leader does not tell what it has; [`EngineError::Io`]. Nothing has
@@ -47,7 +48,8 @@ fn last_log(data: &Path) -> io::Result<Option<PathBuf>> {
     }
 }
 
-/// Where the first transaction begins that is not in the set. The server drops a part of an event by itself.
+/// The binlog offset of the first transaction that is not in `has`. A torn last event is ignored, since the server discards it
+/// itself.
 fn first_beyond(log: &Path, has: &GtidSet) -> io::Result<Option<u64>> {
     let mut log = LogReader::open(log)?;
     let has_crashed = matches!(log.next_event()?, Some(Event::Format { in_use: true }));

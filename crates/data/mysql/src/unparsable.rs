@@ -9,12 +9,12 @@ use crate::binlog::Statement;
 use crate::running::RunningMysql;
 use crate::words::Words;
 
-/// For users: why a chain of log ends.
+/// The message for users when an unparsable stored program ends a chain of archived binlog.
 pub(crate) const UNPARSABLE: &str =
     "the server logged a trigger, routine or event in a form that it cannot parse";
 const DOING: &str = "parse a logged statement";
 const SYNTAX_ERROR: u16 = 1064;
-/// Twice this fits into the smallest packet that the engines' defaults allow.
+/// Maximum size of a stored program that is checked. Twice this fits into the smallest default `max_allowed_packet`.
 const TEXT_BYTES_MAX: usize = 1 << 20;
 
 /// The definition of a stored program, as it was logged.
@@ -25,7 +25,7 @@ pub(crate) struct Program {
 }
 
 impl Program {
-    /// None for other statements, and for one that is too long or not in UTF-8.
+    /// Extracts a stored program's definition. None for other statements, and for one that is too long or not UTF-8.
     pub(crate) fn of(statement: &Statement<'_>) -> Option<Program> {
         let mut words = Words::of(statement.text);
         words.next().filter(|word| word == "create")?;
@@ -44,7 +44,7 @@ impl Program {
     }
 }
 
-/// Whether the server's parser refuses one of them. None is run.
+/// Whether the server's parser rejects any of these stored program definitions. None of them is executed.
 pub(crate) async fn has_unparsable(
     server: &RunningMysql,
     programs: &[Program],
@@ -62,7 +62,7 @@ pub(crate) async fn has_unparsable(
         match session.ask(DOING, "PREPARE program FROM @program").await {
             Err(error) if error.mysql_code() == Some(SYNTAX_ERROR) => return Ok(true),
             Err(error) if error.mysql_code().is_none() => return Err(error),
-            // MySQL parses such a statement, and then refuses to prepare it.
+            // Other errors do not count: MySQL parses a valid definition, and then refuses to prepare it.
             _ => {}
         }
     }

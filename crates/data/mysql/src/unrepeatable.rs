@@ -16,13 +16,13 @@ use crate::running::RunningMysql;
 use crate::scan_through::scan_through;
 use crate::words::Words;
 
-/// For users: why a copy or a chain of log ends.
+/// The message for users when a non-deterministic statement invalidates a replica or ends a chain of archived binlog.
 pub const UNREPEATABLE: &str =
     "an ALTER TABLE added a column that each server fills with its own values";
 /// A marker file in a follower's data folder, created once it has applied a non-deterministic statement. It is removed with the
 /// data.
 pub(crate) const DIFFERS: &str = "quorate-differs";
-/// The functions whose values the log does not carry. It has the time, and the seed of `RAND`.
+/// Non-deterministic functions whose results the binlog does not record. It does record the time, and the seed of `RAND`.
 const FUNCTIONS: [&str; 14] = [
     "current_role",
     "current_user",

@@ -34,8 +34,8 @@ pub struct MysqlUpgrade {
 }
 
 impl MysqlUpgrade {
-    /// `later` is a server of the other version, in whose folder the copy comes to lie; nobody reaches it. `master` is the master
-    /// user with its password, which versions keep in ways of their own. Touches nothing.
+    /// Describes an upgrade, without I/O. `later` is a private server of the target version, whose folder receives the copy.
+    /// `master` is the master user and its password hash, which versions store differently.
     #[must_use]
     pub fn new(
         from: MysqlPaths,
@@ -117,10 +117,10 @@ impl MysqlUpgrade {
             run_beside(self.later.host(), self.later.paths(), MARIADB_TOOL, command).await?;
             fs::remove_file(&account).map_err(EngineError::io("remove the account of the tool"))?;
         }
-        // A replica that had logged it would pass over as many transactions of its source.
+        // Keep the password change out of the binlog: a replica that logged it would skip as many of its source's transactions.
         set_own_master_password(&running, &self.master.0, &self.master.1).await?;
         running.process().stop(STOP_MAX).await?;
-        // The server has synced what it changed, and nobody the rest of the copy.
+        // Sync the whole copy: the server has synced only the files that it changed.
         let data = self.later.paths().data();
         let synced = blocking(move || durable::sync_below(&data)).await;
         synced.map_err(EngineError::io("sync the copy"))

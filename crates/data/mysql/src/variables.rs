@@ -1,4 +1,4 @@
-//! The variables that a server has, with their types and bounds. It changes the server: ask one that is thrown away.
+//! The variables that a server has, with their types and bounds. Probing them changes the server, so use a temporary one.
 
 use std::collections::BTreeMap;
 
@@ -48,7 +48,7 @@ impl RunningMysql {
             };
             variable.kind = SettingType::Enum;
         }
-        // Groups have either name for either flavour.
+        // Offer both names of the isolation level: parameter groups may use either with either engine.
         let names = [ISOLATION, MARIADB_ISOLATION];
         let isolation = all
             .iter()
@@ -108,7 +108,7 @@ impl RunningMysql {
         Ok(self.ask(DOING, QUERY).await?.iter().map(read).collect())
     }
 
-    /// MySQL lists only bounds. The rest is found by trying.
+    /// Describes MySQL's variables. The server lists only their bounds, so types and allowed values are found by setting them.
     async fn mysql_variables(
         &self,
         install: &MysqlInstall,
@@ -133,7 +133,7 @@ impl RunningMysql {
                 .await?;
             let is_dynamic = refusal != Some(SET_AT_START[0]);
             let (kind, words) = match value.as_str() {
-                // Some enumerations have these two among their words.
+                // `ON` or `OFF` does not prove a Boolean: some enumerations have those values too.
                 "ON" | "OFF" if is_dynamic && self.takes_a_third_word(&name).await? => {
                     self.words_of(&name).await?
                 }
@@ -165,7 +165,8 @@ impl RunningMysql {
         Ok(self.word(name, 2).await?.is_some())
     }
 
-    /// An enumeration takes the number of a word, a set takes a bit for each word, and a text takes no number.
+    /// Finds a variable's type and allowed values by assigning numbers. An enumeration takes an index, a set takes a bit mask,
+    /// and a string takes no number.
     async fn words_of(&self, name: &str) -> Result<(SettingType, Vec<String>), EngineError> {
         let is_set = self
             .word(name, 3)
@@ -178,7 +179,7 @@ impl RunningMysql {
         let mut words = Vec::new();
         for number in numbers {
             match self.word(name, number).await? {
-                // A mode such as `ANSI` shows with those that it stands for.
+                // A combination mode such as `ANSI` reads back as a list that includes the modes which it implies.
                 Some(found) => words.extend(
                     found
                         .split(',')

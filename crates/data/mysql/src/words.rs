@@ -43,7 +43,7 @@ impl Iterator for Words<'_> {
                 return Some(String::from_utf8_lossy(word).to_lowercase());
             }
             match (*self.0.split_off_first()?, self.0) {
-                // The server runs what is in these, as dumps have them. They begin with a version.
+                // Executable comments, as dumps use them, are tokenized as SQL after their version number.
                 (b'/', [b'*', b'!', ..] | [b'*', b'M', b'!', ..]) => {
                     self.pass(b"!");
                     let digits = self

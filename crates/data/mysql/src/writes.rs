@@ -11,7 +11,7 @@ use crate::parameter_names::READ_ONLY;
 use crate::running::RunningMysql;
 use crate::{ADMIN_USER, REPLICATION_USER};
 
-/// The role with which the master user writes all the same.
+/// The role that lets the master user write despite `read_only`, in order to free storage.
 pub const FREE_STORAGE_ROLE: &str = "rds_free_storage";
 
 /// How long the server waits for clients' running writes before they are killed. New writes wait meanwhile.
@@ -50,7 +50,7 @@ impl RunningMysql {
             &format!("GRANT {FREE_STORAGE_ROLE} TO {master}"),
         ];
         if let Err(error) = self.ask_apart(DOING, &role).await {
-            // Users may have dropped the master user. Nobody writes then, and more storage helps.
+            // Users may have dropped the master user. Then nobody can delete data, and only more storage helps.
             tracing::warn!(%error, "no user is able to write to free storage");
         }
         Ok(true)

@@ -9,7 +9,7 @@ use crate::{ADMIN_DATABASE, ADMIN_ROLE};
 
 const DOING: &str = "read the statistics";
 
-/// Only a logical sender of the log has a database.
+/// Queries the server's activity statistics. `datid IS NOT NULL` counts logical walsenders as connections, but not physical ones.
 const TOTALS: &str = "
     SELECT ARRAY[connections, active, blocked, waiting, sessions, deadlocks, hits, reads, read_s, ids, current_setting('block_size')::int]::float8[],
            current_setting('track_io_timing')::bool, to_regclass('pg_stat_io') IS NOT NULL
@@ -23,7 +23,7 @@ const TOTALS: &str = "
          (SELECT max(age(datfrozenxid)) AS ids FROM pg_database) oldest";
 const WRITES: &str =
     "SELECT sum(writes)::float8, sum(write_time) / 1000 FROM pg_stat_io WHERE object <> 'wal'";
-/// Before version 16, these writes are not timed.
+/// Counts page writes before version 16, which has no timing for them.
 const UNTIMED_WRITES: &str = "SELECT (buffers_checkpoint + buffers_clean + buffers_backend)::float8, NULL::float8 FROM pg_stat_bgwriter";
 
 pub(crate) async fn read(admin: &Client) -> Result<Activity, EngineError> {

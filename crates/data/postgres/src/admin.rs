@@ -16,7 +16,7 @@ use crate::{ADMIN_DATABASE, ADMIN_ROLE};
 const STATEMENT_TIMEOUT_MS: u32 = 10_000;
 /// The longest that the server may take to let the administrator in.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// The database that is there before the administrator's own.
+/// The database to connect to until the administrator's own has been created.
 const FIRST_DATABASE: &str = "postgres";
 
 /// Makes the administrator's connections; keeps one of them.
@@ -30,10 +30,9 @@ pub(crate) struct AdminConnections {
 /// Whether the commits of a connection wait for the synchronous standby.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Commits {
-    /// They return when they are on this machine's disk: the administrator never hangs on a dead
-    /// standby.
+    /// Commits return after the local flush, so the administrator never hangs on a dead standby.
     Local,
-    /// They wait, whatever the parameters say.
+    /// Commits wait for the synchronous standby, whatever the parameters say.
     Synchronous,
 }
 
@@ -54,7 +53,7 @@ impl AdminConnections {
         }
         let failed = sql_error("connect as the administrator");
         let client = match self.connect(ADMIN_DATABASE, Commits::Local).await {
-            // This one is not kept: later callers need the tables in the administrator's database.
+            // Do not cache this fallback connection: later callers need the tables in the administrator's database.
             Err(error) if error.code() == Some(&SqlState::INVALID_CATALOG_NAME) => {
                 let first = self.connect(FIRST_DATABASE, Commits::Local).await;
                 return first.map(Arc::new).map_err(failed);
@@ -65,8 +64,7 @@ impl AdminConnections {
         Ok(client)
     }
 
-    /// A connection of its own to the administrator's database, or to the first one while that is
-    /// not made.
+    /// Opens a new connection to the administrator's database, or to `postgres` if that does not exist yet.
     pub(crate) async fn connect_somewhere(
         &self,
         commits: Commits,
@@ -79,7 +77,7 @@ impl AdminConnections {
         }
     }
 
-    /// A connection of its own to one database.
+    /// Opens a new, uncached connection to one database.
     pub(crate) async fn connect(
         &self,
         database: &str,
@@ -89,7 +87,8 @@ impl AdminConnections {
             Commits::Local => "local",
             Commits::Synchronous => "on",
         };
-        // Statements with verifiers in them stay out of the log. Users' databases may have a search_path of their own.
+        // Disable statement logging, since statements may contain password verifiers. Also fix `search_path`, which users'
+        // databases may override.
         let options = format!(
             "-c statement_timeout={STATEMENT_TIMEOUT_MS} -c synchronous_commit={commits} \
              -c log_statement=none -c log_min_duration_statement=-1 -c log_min_error_statement=panic \

@@ -17,7 +17,7 @@ use crate::timelines::{Ancestry, history_file};
 pub const ARCHIVE_SLOT: &str = "quorate_archive";
 /// The folder of the log in a data folder.
 pub(crate) const LOG_FOLDER: &str = "pg_wal";
-/// An empty transaction reaches the disk with the next round of the server's log writer.
+/// Timeout for an empty transaction's commit record to be flushed, which happens in the WAL writer's next cycle.
 const FLUSH_MAX: Duration = Duration::from_secs(30);
 const POLL_EVERY: Duration = Duration::from_millis(20);
 const ENDED: &str = "SELECT pg_current_snapshot()::text";

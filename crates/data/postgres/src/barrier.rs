@@ -28,13 +28,12 @@ use crate::running::RunningPostgres;
 
 /// A name that no standby has.
 const NOBODY: &str = "quorate_barrier";
-/// Writes to the log and so commits for real, and changes nothing.
+/// A statement that changes no data but writes WAL, so that its commit waits for the synchronous standby.
 const PROBE: &str = "SELECT pg_logical_emit_message(true, 'quorate', 'barrier')";
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// Whether a server of this version has commits wait for the standby that it is started with from the first one on. Before 17.5,
-/// 16.9, 15.13 and 14.18 commits just after startup may not (release notes of 17.5: "race condition in handling of
-/// `synchronous_standby_names` immediately after startup").
+/// Whether this version honours `synchronous_standby_names` from its very first commit. Before 17.5, 16.9, 15.13 and 14.18 it may
+/// not (release notes of 17.5: "race condition in handling of `synchronous_standby_names` immediately after startup").
 #[must_use]
 pub fn waits_from_start(version: EngineVersion) -> bool {
     let since = match version.major {
@@ -75,7 +74,7 @@ impl Drop for Undo<'_> {
     }
 }
 
-/// A connection whose commits wait.
+/// A test commit that waits for the synchronous standby, on a connection of its own.
 struct Probe {
     pid: i32,
     commit: JoinHandle<Result<(), tokio_postgres::Error>>,
@@ -107,7 +106,7 @@ impl RunningPostgres {
 
     async fn pass_barrier(&self, application_name: &str) -> Result<WalPosition, EngineError> {
         let admin = self.admin().await?;
-        // Not worth a stall when the standby is not even there.
+        // Wait until the standby is streaming before stalling any commits.
         while !streams(&admin, application_name).await? {
             tokio::time::sleep(PAUSE).await;
         }
@@ -124,8 +123,7 @@ impl RunningPostgres {
         let barrier = barrier_position(&admin).await?;
         undo.name(Some(application_name))?;
         loop {
-            // A standby answers when it has flushed something: give it something. This commit does
-            // not wait.
+            // Write some WAL, since a standby reports its position after a flush. This commit does not wait for the standby.
             admin
                 .batch_execute(PROBE)
                 .await
@@ -171,9 +169,8 @@ impl RunningPostgres {
         Ok(Probe { pid, commit })
     }
 
-    /// Makes commits wait for nobody, and returns when nobody waits any more. To be called only
-    /// when it is recorded that the standby is not to be promoted. Stays in force when the future
-    /// is dropped.
+    /// Turns synchronous replication off, and returns once no commit waits. Call it only after recording that the standby must
+    /// not be promoted. Dropping the future does not undo it.
     ///
     /// # Errors
     /// [`EngineError::Timeout`] after `within`, [`EngineError::Sql`], [`EngineError::NotRunning`].
@@ -186,7 +183,7 @@ impl RunningPostgres {
         }
         let work = async {
             let since = Instant::now();
-            // Returns when the switch is off, which is when all that waited are let go.
+            // The probe's commit returns once synchronous replication is off, which also releases all other waiting commits.
             finish(self.start_probe().await?.commit).await?;
             let admin = self.admin().await?;
             while !probe::sync_waiters(&admin).await?.is_empty() {

@@ -1,4 +1,4 @@
-//! Hands a client's cancel request on, unless it would break a promise.
+//! Forwards a client's cancel request, unless that could acknowledge a commit that the standby lacks.
 //!
 //! A backend that is cancelled while it waits for the synchronous standby tells its client that the commit succeeded, with a
 //! warning, although the standby may not have it (`SyncRepWaitForLSN`). So a request is dropped while its backend waits for the
@@ -18,8 +18,8 @@ use tokio::net::TcpStream;
 use crate::probe;
 use crate::running::RunningPostgres;
 
-/// Length, code and process id, four bytes each, most significant byte first; then the key: four bytes, up to 256 from
-/// protocol 3.2 on (PostgreSQL 18, "Message Formats", CancelRequest).
+/// Valid sizes of a cancel request. It has length, code and process id, four bytes each, most significant byte first; then the
+/// key: four bytes, up to 256 from protocol 3.2 on (PostgreSQL 18, "Message Formats", CancelRequest).
 const PACKET_BYTES: std::ops::RangeInclusive<usize> = 16..=268;
 const CANCEL_CODE: u32 = 80_877_102;
 /// How long the server may take to read a request and close the connection.

@@ -8,7 +8,7 @@ use crate::running::RunningPostgres;
 
 const DATABASES: &str =
     "SELECT datname::text FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1";
-/// PostgreSQL's own checks, beside whatever the database has of that name.
+/// SQL that installs PostgreSQL's `amcheck` in a schema of our own, for the integrity checks.
 const PREPARE: &str = "SET statement_timeout = 0;
     DROP EXTENSION IF EXISTS amcheck CASCADE;
     DROP SCHEMA IF EXISTS quorate_check CASCADE;
@@ -19,7 +19,7 @@ const TABLES: &str = "SELECT format('%s, page %s: %s', c.oid::regclass, v.blkno,
       FROM pg_class c JOIN pg_am a ON a.oid = c.relam AND a.amname = 'heap',
            LATERAL quorate_check.verify_heapam(c.oid, check_toast => true) v
      WHERE c.relkind IN ('r', 'm') AND c.relpersistence = 'p' LIMIT 1";
-/// The index of a partitioned table has no pages of its own.
+/// Checks each B-tree index. Indexes of partitioned tables are skipped, since they have no pages.
 const INDEXES: &str = "SELECT quorate_check.bt_index_check(i.indexrelid)
       FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid AND c.relpersistence = 'p' AND c.relkind = 'i'
            JOIN pg_am a ON a.oid = c.relam AND a.amname = 'btree'

@@ -11,16 +11,17 @@ use crate::error::sql_error;
 use crate::running::RunningPostgres;
 
 const DOING: &str = "take checksums";
-/// 8 MiB. A user's `ALTER TABLE` waits for one part at most.
+/// Pages in one checksummed range: 8 MiB. A user's `ALTER TABLE` waits for at most one range.
 const PART_PAGES: i64 = 1_024;
-/// Each database takes a connection, which users may need.
+/// Maximum databases in one checksum run. Each takes a connection that users may need.
 const DATABASES_MAX: i64 = 8;
 /// How often the databases' snapshots are taken anew, if a transaction has ended between them.
 const ATTEMPTS_MAX: u32 = 20;
 
 const DATABASES: &str = "SELECT datname::text FROM pg_database
      WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2 AND datname >= $1::text::name ORDER BY datname LIMIT $2";
-/// Everything that a value's text depends on, and the limits that a user may have set for the database.
+/// Session setup for checksums. It fixes all settings that affect a value's text, and overrides limits that users set on the
+/// database.
 pub(crate) const SESSION: &str = "SET TimeZone = 'UTC'; SET DateStyle = 'ISO'; SET IntervalStyle = 'postgres'; SET extra_float_digits = 3;
     SET bytea_output = 'hex'; SET lc_monetary = 'C'; SET max_parallel_workers_per_gather = 0; SET jit = off;
     SET idle_in_transaction_session_timeout = 0; SET idle_session_timeout = 0; SET lock_timeout = 1000";
@@ -31,10 +32,11 @@ const TABLES: &str = "SELECT name FROM (SELECT format('%I.%I', n.nspname, c.reln
     ) found WHERE name >= $1 ORDER BY name";
 const PAGES: &str =
     "SELECT pg_relation_size($1::text::regclass) / current_setting('block_size')::bigint";
-/// Statements on a whole database wait five seconds for its sessions to end, and then fail. Others wait for old snapshots.
+/// Queries whether our sessions may be blocking a user. Statements on a whole database fail after waiting five seconds for its
+/// sessions, and others wait for old snapshots.
 const IS_IN_THE_WAY: &str = "SELECT EXISTS (SELECT FROM pg_locks WHERE classid = 'pg_database'::regclass
                        AND mode IN ('ShareLock', 'AccessExclusiveLock') OR locktype = 'virtualxid' AND NOT granted)";
-/// Definitions are read as they are now, whatever the snapshot, and `TRUNCATE` empties a table for older snapshots too.
+/// Lists the tables without DDL since the snapshot. Others cannot be checksummed: definitions and `TRUNCATE` ignore snapshots.
 const UNCHANGED: &str = "SELECT format('%I.%I', n.nspname, c.relname)
       FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace,
            (SELECT age(pg_snapshot_xmin($1::text::pg_snapshot)::xid) AS since) s
@@ -79,7 +81,7 @@ impl RunningPostgres {
         for (database, _) in names.iter().zip(0..DATABASES_MAX) {
             readers.push(self.reader(database).await?);
         }
-        // A replay stops at a commit, so there must be one after the copy that it begins with.
+        // Commit an empty transaction. A verifying restore stops at a commit, so one must follow its base backup.
         let marked = admin.batch_execute("SELECT pg_current_xact_id()").await;
         marked.map_err(failed())?;
         sums.seen = match hold_one_snapshot(&mut readers).await? {
@@ -168,7 +170,7 @@ impl Reader {
         snapshot(&self.client).await
     }
 
-    /// Adds parts from a position on. Answers where it stopped, unless it came to the database's end.
+    /// Checksums a database range by range, from a given position. Returns where it stopped, unless it reached the end.
     async fn read(
         &self,
         from: Rotation,
@@ -191,7 +193,7 @@ impl Reader {
                     }));
                 }
                 let read = unless_refused(self.part(&table, first).await)?;
-                // This gives the table's lock back, and keeps the snapshot.
+                // Rolling back to the savepoint releases the table's lock, and keeps the snapshot.
                 self.run("ROLLBACK TO part").await?;
                 let Some((part, next)) = read else {
                     sums.unread.insert(format!("{}.{table}", self.database));
@@ -204,7 +206,7 @@ impl Reader {
         Ok(None)
     }
 
-    /// The part that begins with a page, and the first page of the next one.
+    /// Checksums the range that starts at a page. Also returns the next range's first page.
     async fn part(
         &self,
         table: &str,
@@ -215,7 +217,7 @@ impl Reader {
         let end = next
             .map(|next| format!("AND r.ctid < '({next},0)'"))
             .unwrap_or_default();
-        // A cast to text could be a user's function.
+        // Use `record_out`, because a cast to text could run a user-defined function.
         let query = format!(
             "SELECT concat(count(*), ' ', sum(hashtextextended(textin(record_out(ROW(r.*))) COLLATE \"C\", 0))) \
              FROM ONLY {table} r WHERE r.ctid >= '({first},0)' {end}"
@@ -252,7 +254,7 @@ fn failed() -> impl FnOnce(tokio_postgres::Error) -> EngineError {
     sql_error(DOING)
 }
 
-/// None where the server refused a query about one table: it may be locked, or gone.
+/// Maps the server's refusal of a query to `None`: the table may be locked or dropped.
 fn unless_refused<T>(asked: Result<T, tokio_postgres::Error>) -> Result<Option<T>, EngineError> {
     match asked {
         Err(error) if error.as_db_error().is_some() => {

@@ -27,7 +27,7 @@ const REPLICATION_LINKS_MIN: u32 = 25;
 
 /// Values that stand unless the parameters say otherwise.
 const DEFAULTS: [(&str, &str); 12] = [
-    // pg_cron would connect as its jobs' users, without a password.
+    // Run pg_cron's jobs in background workers. Otherwise it would connect as each job's user, without a password.
     ("cron.use_background_workers", "on"),
     ("log_line_prefix", "%m [%p] %q%u@%d "),
     ("max_slot_wal_keep_size", "16GB"),
@@ -39,14 +39,14 @@ const DEFAULTS: [(&str, &str); 12] = [
     ("timezone", "UTC"),
     ("wal_keep_size", "256MB"),
     ("wal_receiver_timeout", "5s"),
-    // As at AWS. It is for users' streams: followers ask for their own (`conninfo`).
+    // AWS's default, which applies to users' replication connections. Our replicas set their own timeout (`conninfo`).
     ("wal_sender_timeout", "30s"),
 ];
 
 /// The parameter that this program's modules share with the user's own libraries.
 pub(crate) const PRELOAD: &str = "shared_preload_libraries";
 
-/// Set while no client may connect. The server knows it only as a placeholder.
+/// A custom setting that is on while all client connections are rejected. PostgreSQL itself gives it no meaning.
 pub(crate) const CLOSED: &str = "rds.closed";
 /// Words that would be directives, not settings.
 const DIRECTIVES: [&str; 3] = ["include", "include_dir", "include_if_exists"];
@@ -70,7 +70,7 @@ pub struct PostgresConfig {
     pub token_logins: TokenLogins,
     /// The server to follow; `None` for one that takes writes.
     pub upstream: Option<Upstream>,
-    /// Whether it starts as a follower though there is no `upstream`: it goes by the log that it has, and takes no writes.
+    /// Whether the server starts in standby mode without an `upstream`. It then replays its local WAL, and accepts no writes.
     pub waits_for_upstream: bool,
     /// The application name of the follower that each commit waits for.
     pub synchronous_standby: Option<String>,
@@ -80,7 +80,7 @@ pub struct PostgresConfig {
     pub shares_files: bool,
 }
 
-/// Parallel queries take their memory from `/dev/shm`, which has 64 MB in a container. System V's has no such limit.
+/// Whether `/dev/shm` is too small for parallel queries, as with a container's 64 MB. System V shared memory has no such limit.
 static HAS_LITTLE_SHARED_MEMORY: std::sync::LazyLock<bool> = std::sync::LazyLock::new(|| {
     !nix::sys::statvfs::statvfs("/dev/shm")
         .is_ok_and(|found| found.blocks() * found.fragment_size() >= 1 << 30)
@@ -105,8 +105,7 @@ impl PostgresConfig {
             owned.insert(PRELOAD, list);
         }
         let mut settings: BTreeMap<String, &str> = BTreeMap::new();
-        // Names are the same in small and capital letters, so that no spelling escapes the last
-        // word.
+        // Setting names are case-insensitive, so normalize them: no other spelling may get past the settings that we enforce.
         settings.extend(
             DEFAULTS
                 .iter()
@@ -168,7 +167,7 @@ impl PostgresConfig {
             owned.insert("dynamic_shared_memory_type", String::from("sysv"));
         }
         let logical = self.is_logical();
-        // The server knows neither, but tools and runbooks ask for them with SHOW.
+        // PostgreSQL ignores these two RDS settings, but tools and runbooks read them with SHOW.
         for (name, is_on) in [
             ("rds.force_ssl", self.force_ssl),
             ("rds.logical_replication", logical),
@@ -211,14 +210,15 @@ impl PostgresConfig {
     }
 
     fn owned_while_sharing(&self) -> impl Iterator<Item = (&'static str, String)> {
-        // Its files are ahead of its control file, so a recovery on them would admit queries too early.
+        // No restart after a crash: the shared files are ahead of this standby's control file, so recovery would admit queries
+        // too early.
         let always = [
             ("restart_after_crash", "off"),
             ("recovery_end_command", PAUSE_COMMAND),
-            // One request to its file system then writes and syncs.
+            // With `open_datasync`, a WAL write and its sync take one FUSE request.
             ("wal_sync_method", "open_datasync"),
         ];
-        // It needs its own copy of all log that it keeps longer than the primary.
+        // Keep no extra WAL on the standby: it would need a private copy of each segment that the primary has removed.
         let following = self.upstream.as_ref().map(|_| ("wal_keep_size", "0"));
         let settings = always
             .into_iter()
@@ -237,7 +237,7 @@ impl PostgresConfig {
             format!("hostssl all         {REPLICATION_ROLE}  all cert"),
             format!("host    all         {ADMIN_ROLE},{REPLICATION_ROLE} all reject"),
             format!("host    replication {ADMIN_ROLE},{REPLICATION_ROLE} all reject"),
-            // Gateways ask so whether the server lets anybody in. There is no such role.
+            // Gateways try to log in as `rdsprobe` to see whether the server accepts connections. That role does not exist.
             format!("hostnossl {ADMIN_DATABASE} rdsprobe  all scram-sha-256"),
         ];
         if self.parameters.contains_key(CLOSED) {
@@ -297,7 +297,7 @@ fn render_ident(account: &EngineAccount) -> String {
         .flatten();
     let mut users = vec![String::from("root"), account.name().to_owned()];
     users.extend(node.map(|user| user.name));
-    // Only the server's own resource can enter the folder of its socket.
+    // Allowing every per-resource account is safe: only this server's own can enter its socket folder.
     users.extend(
         account
             .is_per_resource()

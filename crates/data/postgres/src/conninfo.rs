@@ -7,7 +7,7 @@ use quorate_engines::TlsFiles;
 
 use crate::{ADMIN_DATABASE, REPLICATION_ROLE};
 
-/// A server finds out within seconds that a follower is gone, whatever its parameter group says of other clients.
+/// Connection options that let a primary detect a dead replica within seconds, whatever its parameter group sets.
 const FOLLOWER_OPTIONS: &str = "-c wal_sender_timeout=5s -c tcp_keepalives_idle=5 -c tcp_keepalives_interval=1 -c tcp_keepalives_count=3";
 
 /// The server upstream of a member.
@@ -55,7 +55,7 @@ impl Upstream {
         put("sslcert", &self.tls.cert.to_string_lossy());
         put("sslkey", &self.tls.key.to_string_lossy());
         put("gssencmode", "disable");
-        // libpq knows whole seconds only, and takes 1 for 2.
+        // libpq's `connect_timeout` is in whole seconds, and treats 1 as 2.
         put(
             "connect_timeout",
             &self.connect_timeout.as_secs().max(2).to_string(),

@@ -60,7 +60,7 @@ pub struct PostgresInstall {
     bin: PathBuf,
     version: EngineVersion,
     asks_directories: bool,
-    /// The stamp of the server's program before it was asked for its version.
+    /// The server binary's inode and change time from before its version was read, used to detect an upgrade.
     stamp: Option<(u64, i64, i64)>,
 }
 
@@ -104,7 +104,8 @@ impl PostgresInstall {
     /// # Errors
     /// As [`PostgresInstall::open`].
     pub fn poll_again(&self) -> Result<PostgresInstall, EngineError> {
-        // A client may be waiting for this start, and asking the program takes tens of milliseconds.
+        // Skip the version query if the binary is unchanged. It takes tens of milliseconds, and a client may be waiting for this
+        // start.
         if self.stamp.is_some() && self.stamp == self.place.stamp(&self.bin.join("postgres")) {
             return Ok(self.clone());
         }
@@ -179,13 +180,13 @@ impl PostgresInstall {
     pub fn has_library(&self, name: &str) -> Option<bool> {
         let prefix = self.bin.parent()?;
         let mut folders = LIBRARY_FOLDERS.iter().map(|folder| prefix.join(folder));
-        // Each installation has this one.
+        // Recognize the library folder by `plpgsql.so`, which every installation has.
         let folder = folders.find(|folder| self.place.is_file(&folder.join("plpgsql.so")))?;
         let library = folder.join(name).with_extension("so");
         Some(self.place.is_file(&library))
     }
 
-    /// The root that it lies in; none when it lies on the host.
+    /// The engine root (unpacked image) that contains the installation; none if it is on the host.
     #[must_use]
     pub fn root(&self) -> Option<&EngineRoot> {
         self.place.root()
@@ -208,7 +209,7 @@ impl PostgresInstall {
         self.place.view(&[&self.program("postgres")], shown)
     }
 
-    /// Where its programs lie.
+    /// The installation's location: the host or an engine root.
     pub(crate) fn place(&self) -> &Place {
         &self.place
     }

@@ -55,7 +55,8 @@ impl RunningPostgres {
         if streaming && bytes == 0 {
             *caught_up_at = Some(now);
         }
-        // The age of the last applied commit includes the time for which the upstream was idle before the lag began.
+        // Cap the lag at the time since the replica was last caught up. The last commit's age overstates it if the upstream was
+        // idle.
         let behind_for = caught_up_at.filter(|_| streaming).map(|at| now - at);
         Ok(Some(FollowerLag {
             bytes,

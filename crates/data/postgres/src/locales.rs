@@ -15,9 +15,9 @@ use quorate_engines::{EngineAccount, durable, make_open_dir};
 
 use crate::server::PostgresHost;
 
-/// Where the C library finds them, as in `LOCPATH`; after these come the host's, for `C.UTF-8` in older ones.
+/// The host's locale folder. It follows ours in `LOCPATH`, because older C libraries load `C.UTF-8` from it.
 const HOSTS_OWN: &str = "/usr/lib/locale";
-/// The folder, below the one of modules, and what marks data: the number of the set.
+/// The bundled locales' folder, inside the modules folder. The number is the version of the bundle.
 const FOLDER: &str = "locales-1";
 const MARK: &str = "quorate.locales";
 
@@ -112,7 +112,7 @@ fn unpack(packed: &[u8], to: &Path) -> io::Result<()> {
     let mut bytes = Vec::new();
     GzDecoder::new(packed).read_to_end(&mut bytes)?;
     fs::write(to, bytes)?;
-    // Engines run as another account.
+    // Make it readable for the engines, which run as another account.
     fs::set_permissions(to, fs::Permissions::from_mode(0o644))?;
     fs::File::open(to)?.sync_all()
 }
@@ -131,7 +131,7 @@ pub(crate) const LIBRARY_VERSION: &str = "SELECT pg_database_collation_actual_ve
 
 /// SQL that records the server's C library for the database that it runs in, and for that database's collations.
 ///
-/// Another C library sorts by our locales as the one before did, and PostgreSQL cannot know: it would warn each connection, and
+/// The bundled locales sort alike under every C library, but PostgreSQL cannot know that: it would warn each connection, and
 /// refuse to copy a template. Other locales and ICU keep their warnings, as their order may have changed. The rows are changed
 /// directly, because `ALTER COLLATION` would run users' event triggers.
 pub(crate) fn refresh_versions() -> String {

@@ -26,7 +26,7 @@ use crate::tools::PostgresTools;
 struct Module {
     name: &'static str,
     source: &'static str,
-    /// As built with this program, by major version; empty where there was no compiler.
+    /// The precompiled module for each major version; empty if this program was built without a C compiler.
     built: [(u32, &'static [u8]); 4],
     /// The feature that users lose if the module is unavailable.
     loss: &'static str,
@@ -98,7 +98,7 @@ impl Modules {
             .filter_map(|(file, module)| file.is_none().then_some(module.loss))
     }
 
-    /// In the order in which servers load them. The first one must be the first of all (`commit_guard.c`).
+    /// The modules' paths in load order. The commit guard must be loaded before any other library (`commit_guard.c`).
     pub(crate) fn in_order(&self) -> impl Iterator<Item = &Path> {
         let modules = [&self.commit_guard, &self.master_user];
         modules.into_iter().filter_map(|module| module.as_deref())
@@ -107,10 +107,10 @@ impl Modules {
 
 /// The versions whose interfaces the sources were checked against.
 pub const MAJORS: std::ops::RangeInclusive<u32> = 15..=18;
-/// Asked for in this order when `CC` names none.
+/// The C compilers to try, in order, if `CC` is not set.
 const COMPILERS: [&str; 2] = ["cc", "gcc"];
 const FLAGS: [&str; 5] = ["-shared", "-fPIC", "-O2", "-x", "c"];
-/// The longest that the compiler may take, and the server's program after it.
+/// Timeout for compiling a module, and for its load test.
 const BUILD_WAIT: Duration = Duration::from_secs(10);
 
 /// One build at a time: servers that start together want the same file.
@@ -181,7 +181,7 @@ enum Origin<'a> {
     Compiler(&'a str, u32),
 }
 
-/// Makes the file, tries it, and gives it its name.
+/// Builds the module under a temporary name, tests that it loads, and renames it into place.
 async fn install(
     host: &PostgresHost,
     paths: &MemberPaths,
@@ -258,7 +258,7 @@ async fn run_compiler(compiler: &str, source: &str, major: u32, to: &Path) -> io
         .spawn()?;
     let run = async {
         if let Some(mut input) = child.stdin.take() {
-            // One that stops reading says why on its way out.
+            // Ignore a write error: a compiler that exits early reports the reason itself.
             let _ = input.write_all(source.as_bytes()).await;
         }
         child.wait_with_output().await

@@ -272,7 +272,7 @@ pub async fn sync_waiters(client: &Client) -> Result<Vec<i32>, EngineError> {
 /// Whether this backend is in the part of a commit that must not be cancelled; `None` when there is
 /// no such backend.
 pub(crate) async fn is_committing(client: &Client, pid: i32) -> Result<Option<bool>, EngineError> {
-    // From 17 on the names are written otherwise, as in `WalSync`.
+    // Match both spellings of the wait events: version 17 renamed them, as in `WalSync`.
     const QUERY: &str =
         "SELECT coalesce(lower(wait_event) IN ('syncrep', 'walsync', 'walwrite'), false)
                            FROM pg_stat_activity WHERE pid = $1";
@@ -302,7 +302,7 @@ pub(crate) async fn ask(
     query: &str,
     values: &[&(dyn ToSql + Sync)],
 ) -> Result<Vec<Row>, EngineError> {
-    // Without values one round trip is enough, instead of three.
+    // A query without parameters needs only one round trip, instead of three.
     let rows = match values {
         [] => client.query_typed(query, &[]).await,
         _ => client.query(query, values).await,
@@ -337,6 +337,6 @@ pub(crate) fn unexpected(answer: impl Into<String>) -> EngineError {
     }
 }
 
-/// A condition on `pg_replication_slots`.
+/// The SQL condition that selects users' usable slots in `pg_replication_slots`, without Quorate's own.
 pub(crate) const USERS_SLOTS: &str = "wal_status <> 'lost' AND slot_name !~ '^rds_failover_'
     AND (slot_type = 'logical' OR (NOT temporary AND slot_name !~ '^(quorate|replica)_'))";

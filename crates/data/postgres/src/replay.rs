@@ -104,7 +104,7 @@ impl PostgresServer {
         raise_to(&mut config.parameters, &survey.limits);
         let target = match survey.last {
             Some(last) => Some(("recovery_target_lsn", last.to_string())),
-            // The server then says why the log does not reach the target time.
+            // No transaction follows the target. Pass the time itself, so that the server reports that the WAL ends too early.
             None => to.map(|to| ("recovery_target_time", timestamp(to))),
         };
         if let Some(target) = target {
@@ -114,7 +114,7 @@ impl PostgresServer {
         }
         let running = self.launch(config, None).await?;
         running.wait_listening().await?;
-        // A server that is promoted at once goes through all of the log that it finds first.
+        // Promoting right away is safe: the server first replays all available WAL.
         running
             .promote(REPLAY_MAX)
             .await
@@ -162,8 +162,8 @@ fn timestamp(at: UnixMillis) -> String {
     format!("{}+00", text.trim_end_matches('Z'))
 }
 
-/// Writes the history files that are missing between the first timeline and the newest: a server looks for them one after
-/// the other. The newest one has what they say, and is the answer.
+/// Recreates missing timeline history files from the newest one, since a server probes them in sequence. Returns the newest
+/// timeline's history.
 fn write_ancestors(folder: &Path) -> io::Result<TimelineId> {
     let names = fs::read_dir(folder)?
         .flatten()
@@ -192,7 +192,7 @@ fn write_ancestors(folder: &Path) -> io::Result<TimelineId> {
     Ok(TimelineId(newest))
 }
 
-/// Gives the last segment, of which less was archived, the length of the others: servers read whole pages. Answers that length.
+/// Pads partly archived WAL segments to full size, since servers read whole pages. Returns the segment size.
 fn fill_segments(folder: &Path) -> io::Result<u64> {
     let is_segment = |name: &str| name.len() == 24 && name.bytes().all(|b| b.is_ascii_hexdigit());
     let mut segments = Vec::new();
@@ -202,7 +202,7 @@ fn fill_segments(folder: &Path) -> io::Result<u64> {
             segments.push((entry.path(), entry.metadata()?.len()));
         }
     }
-    // The copy itself brings a whole one.
+    // The largest file gives the segment size: the base backup always includes a complete segment.
     let whole = segments.iter().map(|(_, bytes)| *bytes).max().unwrap_or(0);
     for (path, _) in segments.iter().filter(|(_, bytes)| *bytes < whole) {
         fs::OpenOptions::new()

@@ -64,7 +64,7 @@ pub async fn bootstrap(server: &RunningPostgres, want: &Bootstrap) -> Result<(),
         &shut,
     )
     .await?;
-    // Templates hand on what they have, so before the first database is made.
+    // Set up the templates before creating the first database, which inherits their objects.
     keep_up(server, want.in_each_database).await?;
     let admin = connect(ADMIN_DATABASE).await?;
     let mut grants = String::new();
@@ -116,7 +116,7 @@ pub(crate) fn grant_predefined(version: EngineVersion) -> String {
         );
         "SUPERUSER"
     } else {
-        // One that an earlier version made is still marked.
+        // Clear the superuser flag that the role had before an upgrade to version 16.
         "NOSUPERUSER"
     };
     sql += &format!("ALTER ROLE {REPLICATION_ROLE} {marked};");
@@ -188,7 +188,7 @@ pub(crate) async fn run(client: &Client, doing: &str, sql: &str) -> Result<(), E
     client.batch_execute(sql).await.map_err(sql_error(doing))
 }
 
-/// A clear password must never reach the server: it would end in its log.
+/// Checks that a text is a password verifier. A cleartext password must never reach the server, which could log it.
 fn check_verifier(verifier: &str) -> Result<(), EngineError> {
     let well_formed = verifier.starts_with("SCRAM-SHA-256$")
         && verifier
@@ -208,8 +208,8 @@ pub(crate) fn identifier(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
-/// With `standard_conforming_strings`, which cannot be turned off for a superuser's session by
-/// anyone else.
+/// Quotes an SQL string literal. It relies on `standard_conforming_strings`, which users cannot turn off for a superuser's
+/// session.
 pub(crate) fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }

@@ -290,7 +290,7 @@ impl RunningPostgres {
     pub async fn checkpoint(&self) -> Result<(), EngineError> {
         let admin = self.admin.connect_somewhere(Commits::Local).await;
         let admin = admin.map_err(sql_error("connect as the administrator"))?;
-        // A checkpoint of a large buffer takes as long as it takes.
+        // No statement timeout: a checkpoint of a large buffer pool can take long.
         admin
             .batch_execute("SET statement_timeout = 0; CHECKPOINT")
             .await

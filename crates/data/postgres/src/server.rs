@@ -113,7 +113,7 @@ impl PostgresServer {
         if !config.is_logical() {
             logical_slots::remove_log_hold(paths)?;
         }
-        // On a follower too: it may be promoted, and libraries are loaded at the start only.
+        // Load the modules on a standby too: it may be promoted, and libraries are only loaded at startup.
         let modules = Modules::provide(&self.host, paths).await;
         config.write(
             paths,

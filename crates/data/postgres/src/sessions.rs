@@ -28,7 +28,7 @@ impl Monitor {
             .connect(ADMIN_DATABASE, Commits::Local)
             .await
             .map_err(sql_error(DOING))?;
-        // An idle session outside a transaction may hold an advisory lock.
+        // When looking for blockers, include idle sessions that hold a contended advisory lock.
         let sql = format!(
             "SELECT pid, usename::text, host(client_addr), datname::text, application_name, query, state, wait_event_type || ':' || wait_event,
                 extract(epoch FROM clock_timestamp() - state_change)::float8, CASE WHEN $1 AND wait_event_type = 'Lock' THEN pg_blocking_pids(pid) END, backend_type

@@ -13,8 +13,8 @@ use crate::running::RunningPostgres;
 /// # Errors
 /// [`EngineError::Sql`].
 pub async fn describe_settings(client: &Client) -> Result<Vec<SettingInfo>, EngineError> {
-    // Options for developers switch checks off or stop the server, except the two that force parallel plans.
-    // As at AWS, a description begins with the unit.
+    // Developer options count as unmodifiable, since they disable checks or stop the server. The two that force parallel plans
+    // are exempt. As at AWS, a description begins with the unit.
     const QUERY: &str = "
         SELECT name, CASE WHEN category = 'Developer Options' AND name NOT LIKE '%parallel%' THEN 'internal' ELSE context END,
                vartype, min_val, max_val, coalesce(enumvals, '{}'), concat_ws(' ', '(' || unit || ')', short_desc, extra_desc)
@@ -73,7 +73,7 @@ impl RunningPostgres {
         Ok(self.floors_met(floors).await? != *floors)
     }
 
-    /// The floors, each lowered to what the server runs with. Settings that are raised to them need no restart for it.
+    /// Caps each minimum setting at the value that the server is running with, so that applying the result needs no restart.
     ///
     /// # Errors
     /// [`EngineError::Sql`].

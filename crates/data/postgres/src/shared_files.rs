@@ -12,7 +12,7 @@ use crate::wal::number;
 
 /// The control file.
 pub const CONTROL_FILE: &str = "global/pg_control";
-/// Its bytes that locate the last checkpoint.
+/// The byte range of `pg_control` that holds the last checkpoint's position.
 pub const CHECKPOINT_BYTES: Range<usize> = 32..40;
 /// The folder of replication slots. A server reads it only when it starts.
 pub const SLOTS_FOLDER: &str = "pg_replslot";
@@ -30,7 +30,7 @@ pub fn has_versions(path: &str) -> bool {
     fork_of(path) == Some("")
 }
 
-/// Whether replay gives a file's pages the primary's meaning, without an LSN that tells how far they are.
+/// Whether WAL replay maintains a file whose pages have no usable LSN, such as the commit log or a visibility map.
 #[must_use]
 pub fn is_replayed(path: &str) -> bool {
     let folders = [

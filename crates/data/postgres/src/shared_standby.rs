@@ -18,7 +18,8 @@ use crate::timelines::{Ancestry, history_file};
 use crate::wal::Wal;
 use crate::{ADMIN_ROLE, server_state};
 
-/// Runs in the data folder. The pause lasts as long as its file is in the member's folder.
+/// The `recovery_end_command` that pauses a promotion for as long as a marker file is in the member's folder. It runs in the data
+/// folder.
 pub(crate) const PAUSE_COMMAND: &str =
     "echo >../promotion.paused || exit 127; while [ -e ../promotion.paused ]; do sleep 0.005; done";
 const CLIENTS: &str = "pg_stat_activity WHERE backend_type = 'client backend' AND usename <> $1";
@@ -79,7 +80,7 @@ impl RunningPostgres {
         Ok(!rows.is_empty())
     }
 
-    /// Ends its stream, and its users' sessions, whose queries could hold up replay.
+    /// Stops the standby's WAL streaming, and ends users' sessions, whose queries could block replay.
     ///
     /// # Errors
     /// Those of [`RunningPostgres::reload_and_see`].
@@ -106,7 +107,7 @@ impl RunningPostgres {
         in_time(DOING, within, stopped).await
     }
 
-    /// Promotes it up to the pause, and checks that it has replayed all of the log in its folder.
+    /// Starts promoting the standby, pausing before it accepts writes. Checks that it has replayed all WAL in its folder.
     ///
     /// # Errors
     /// When it ended, took longer than `within`, or stopped short of the log's end. It must not take writes then.
@@ -155,7 +156,7 @@ impl RunningPostgres {
         remove().map_err(EngineError::io("remove the log of later timelines"))
     }
 
-    /// Ends the pause, and waits until it takes writes.
+    /// Resumes a paused promotion, and waits until the server accepts writes.
     ///
     /// # Errors
     /// [`EngineError::Io`], [`EngineError::Sql`]; [`EngineError::Timeout`] after `within`.

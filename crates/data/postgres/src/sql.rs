@@ -113,7 +113,8 @@ impl SqlServer for RunningPostgres {
     }
 
     async fn send_rest(&self, within: Duration) -> Result<(), EngineError> {
-        // The stop writes log until it is cut short, and lets no replica in again.
+        // Disconnect asynchronous replicas first, so that they miss the WAL that the shutdown writes. They cannot reconnect
+        // during it.
         let cut_off = async { end_async_streams(&*self.admin().await?).await };
         if let Ok(Err(error)) = tokio::time::timeout(within, cut_off).await {
             tracing::debug!(%error, "a replaced primary goes on sending to its replicas");
@@ -125,7 +126,7 @@ impl SqlServer for RunningPostgres {
     }
 
     async fn warning_for_log_readers(&self) -> Result<Option<&'static str>, EngineError> {
-        // Its slots go on, or were named at the promotion.
+        // No warning is needed: logical slots survive a failover, and lost ones were reported at the promotion.
         Ok(None)
     }
 
@@ -186,7 +187,7 @@ impl SqlServer for RunningPostgres {
 pub struct PostgresUpgradeTool {
     /// `pg_upgrade`.
     pub tool: PostgresUpgrade,
-    /// The configuration of the later version's server while nobody reaches it.
+    /// The configuration of the new version's server during the upgrade, when no client can reach it.
     pub later: PostgresConfig,
     /// The server that runs on the data.
     pub server: Arc<RunningPostgres>,
@@ -200,7 +201,7 @@ impl UpgradeTool for PostgresUpgradeTool {
     }
 
     async fn before_stop(&self) -> Result<(), EngineError> {
-        // The last checkpoint is short then, and clients wait for that.
+        // Checkpoint in advance, to shorten the shutdown checkpoint that clients wait for.
         self.server.checkpoint().await
     }
 

@@ -18,7 +18,7 @@ use crate::{ADMIN_DATABASE, REPLICATION_ROLE};
 
 /// Has a server keep its log from its last checkpoint on, until the session is dropped.
 pub(crate) async fn hold_log(upstream: &Upstream) -> Result<Client, EngineError> {
-    /// Temporary, and in force at once. A user's limit of idle time must not end it.
+    /// Creates a temporary slot that reserves WAL at once. Disables the idle timeout, which would end the session and the slot.
     const SLOT: &str = "SET idle_session_timeout = 0; SET statement_timeout = '1min';
         SELECT pg_catalog.pg_create_physical_replication_slot('rds_snapshot_' || pg_catalog.pg_backend_pid(), true, true)";
     open_session(upstream, "keep the log for a copy", SLOT).await
@@ -49,7 +49,7 @@ pub(crate) async fn open_session(
         });
         client.batch_execute(first).await.map(|()| client)
     };
-    // A server that is paused takes the connection and says nothing.
+    // Bound the whole login: a paused server accepts the TCP connection, but never responds.
     let within = upstream.connect_timeout * 4;
     let opened = tokio::time::timeout(within, open)
         .await

@@ -157,7 +157,7 @@ mod tests {
         let now = Ancestry::parse(&history, TimelineId(2)).unwrap();
         let end = WalPosition(left + 50);
         let whole = part("000000020000000000000002", 0, 150);
-        // Archived to there; further than the standby came; not so far.
+        // The archive may end at the timeline switch, after it, or before it.
         for after in [left, left + 30, 2 * SEGMENT] {
             let found = now.parts(SEGMENT, place(1, after), end, u64::MAX).unwrap();
             assert_eq!(found, (vec![whole.clone()], place(2, end.0)), "{after}");

@@ -1,5 +1,5 @@
-//! Decides which users log in with a token (members of `rds_iam`), and which keep a password (those that only administer a
-//! member).
+//! Decides which PostgreSQL users log in with an IAM token. Members of `rds_iam` do, unless they are members only because they
+//! administer a role that has it.
 //!
 //! From PostgreSQL 16 on whoever makes a role becomes its member, without its privileges. A rule for the members of `rds_iam`
 //! then also holds for the master user, as soon as that has given the role to a user that it made. Such users have rules of their
@@ -50,7 +50,8 @@ pub(crate) fn token_rules(logins: &TokenLogins, force_ssl: bool, method: &str) -
     }
 }
 
-/// Whether a rule can be for this user alone: a slash begins an expression, even within quotes, and a line ends where it ends.
+/// Whether a user name can be written literally in `pg_hba.conf`. A leading slash starts a regular expression even within quotes,
+/// and a line break ends the rule.
 fn can_be_named(user: &str) -> bool {
     !user.starts_with('/') && !user.contains(['\n', '\r'])
 }
@@ -78,7 +79,7 @@ async fn administrators(
     admin: &Client,
     known: &BTreeSet<String>,
 ) -> Result<BTreeSet<String>, EngineError> {
-    // Before version 16 there are none, and `SET` is no privilege.
+    // Before version 16 no role is a member just for administration, and the `SET` privilege does not exist.
     const QUERY: &str = "SELECT r.rolname::text FROM pg_roles r, pg_roles g
          WHERE g.rolname = $1 AND r.rolcanlogin AND NOT r.rolsuper
            AND CASE WHEN current_setting('server_version_num')::int < 160000 THEN false

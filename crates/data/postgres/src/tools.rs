@@ -22,8 +22,8 @@ use crate::server::PostgresHost;
 use crate::stream::hold_log;
 use crate::{ADMIN_ROLE, locales, logical_slots};
 
-/// Locales for the data, the wished-for first. The first one is ours (`locales`); the others sort by byte. So members on
-/// hosts with different C libraries agree on the order in their indexes.
+/// The locales to try for `initdb`, in order of preference. The first one is ours (`locales`); the others sort by byte. So
+/// members on hosts with different C libraries agree on the order in their indexes.
 const LOCALES: [&str; 3] = ["en_US.UTF-8", "C.UTF-8", "C"];
 /// The options that `pg_basebackup` always gets.
 const COPY: [&str; 3] = ["--checkpoint=fast", "--no-password", "--no-manifest"];
@@ -37,7 +37,7 @@ pub enum RewindOutcome {
     Rewound,
     /// No rewind was needed: the folder has not diverged from the source.
     NotNeeded,
-    /// It cannot be rewound, and may be damaged: copy it afresh.
+    /// The data folder cannot be rewound, and may be damaged: copy it afresh.
     Impossible(String),
 }
 
@@ -65,7 +65,7 @@ impl PostgresTools {
         }
     }
 
-    /// Gives a new database log files of this size.
+    /// Sets the WAL segment size for new databases.
     #[must_use]
     pub fn with_segment_bytes(mut self, bytes: u64) -> PostgresTools {
         self.segment_bytes = Some(bytes);
@@ -189,7 +189,8 @@ impl PostgresTools {
             fs::rename(data, &file)?;
             image::append(&file, &log, "pg_wal")?;
             fs::remove_file(log)?;
-            // Fails if a tablespace has left a file of its own, without which the copy is not whole.
+            // Removing the folder fails if a tablespace left an extra tar file. That is intended, since the backup would be
+            // incomplete.
             fs::remove_dir(made)
         });
         let joined = joined.await.unwrap_or_else(|e| Err(e.into()));
@@ -238,10 +239,10 @@ impl PostgresTools {
         Ok(())
     }
 
-    /// Takes back what this folder wrote after its history left the source's. The server must be
-    /// stopped; one that crashed is recovered first. `config` is the one that the server will start
-    /// with. The source must have written a checkpoint since its promotion: before that its control
-    /// file still tells of the older timeline, and the tool would find nothing to do.
+    /// Runs `pg_rewind` to undo this folder's writes since it diverged from the source. The server must be stopped; one that
+    /// crashed is recovered first. `config` is the one that the server will start with. The source must have written a checkpoint
+    /// since its promotion: before that its control file still tells of the older timeline, and the tool would find nothing to
+    /// do.
     ///
     /// # Errors
     /// [`EngineError::Tool`] when the source could not be reached: the folder is as it was.
@@ -259,7 +260,7 @@ impl PostgresTools {
             });
         }
         paths.clear(&self.host.account).await?;
-        // Crash recovery, which the tool may have to run first, refuses to begin as a follower.
+        // Configure the folder as a primary: `pg_rewind` may first run crash recovery, which refuses standby mode.
         config.write(paths, &self.host.account, &Modules::default(), Some(false))?;
         let marked = || EngineError::io(format!("mark {}", paths.rewinding().display()));
         durable::write_whole(&paths.rewinding(), b"", 0o600, &self.host.account)
@@ -270,7 +271,7 @@ impl PostgresTools {
         let ran = self.run("pg_rewind", args, source).await?;
         let unmark = || durable::remove(&paths.rewinding()).map_err(marked());
         if ran.exit == GuardExit::Ended(0) {
-            // The tool removes slots only when it has something to rewind.
+            // Remove the old primary's slots ourselves: `pg_rewind` does so only when it has something to rewind.
             logical_slots::remove_stale_slots(paths)?;
             unmark()?;
             return Ok(if ran.said.contains("no rewind required") {
@@ -280,7 +281,7 @@ impl PostgresTools {
             });
         }
         if ran.said.contains("connection to server") && !ran.said.contains("servers diverged") {
-            // It connects before it writes.
+            // The folder is untouched, because `pg_rewind` connects before it writes.
             unmark()?;
             return Err(self.failure("pg_rewind", ran));
         }
@@ -296,7 +297,7 @@ impl PostgresTools {
     /// [`EngineError::Tool`] with the reason why it cannot be loaded.
     pub(crate) async fn try_library(&self, library: &Path) -> Result<(), EngineError> {
         let preload = preloaded([library].into_iter(), None);
-        // A setting that is computed at the start is told when the libraries have been loaded.
+        // `postgres -C` with a runtime-computed setting loads the preload libraries, prints the value, and exits.
         let args: Vec<OsString> = vec![
             "-D".into(),
             self.paths.data().into(),
@@ -376,8 +377,8 @@ impl PostgresTools {
         durable::sync_parent(&to).map_err(failed())
     }
 
-    /// Runs a tool that connects to `upstream`. The certificates for that are the member's, also when the copy grows in a folder
-    /// of its own, so a tool in a root has to be shown them.
+    /// Runs a tool that connects to `upstream`. It makes the member's certificates visible to the tool, which may work in another
+    /// folder.
     async fn run(
         &self,
         tool: &'static str,
@@ -390,8 +391,8 @@ impl PostgresTools {
             .await
     }
 
-    /// Runs a tool whose output goes to the log called `log`, by way of what comes `before` it. In a root it sees the
-    /// host's folders in `also`, beside those of its member.
+    /// Runs a tool with the command prefix `before`, and writes its output to the log named `log`. In an engine root it also sees
+    /// the host folders in `also`.
     async fn run_as(
         &self,
         tool: &'static str,

@@ -1,4 +1,4 @@
-//! The trial of a PostgreSQL.
+//! The smoke test of a PostgreSQL installation.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -20,7 +20,7 @@ use crate::{
 
 const CONNECT_WAIT: Duration = Duration::from_secs(10);
 
-/// Tries a PostgreSQL. Returns what it cannot do, one sentence each.
+/// Smoke-tests a PostgreSQL installation. Returns the features that it lacks, one sentence each.
 ///
 /// # Errors
 /// When it cannot start, be copied or be followed.
@@ -43,7 +43,7 @@ pub async fn try_postgres(
         .await
 }
 
-/// The settings of a PostgreSQL, asked of a server that is made for it.
+/// Lists the settings of a PostgreSQL installation, by querying a temporary server.
 ///
 /// # Errors
 /// When it cannot start or does not answer.
@@ -167,11 +167,12 @@ async fn execute(server: &RunningPostgres, sql: &str) -> Result<(), EngineError>
     done.map_err(sql_error("write to the server"))
 }
 
-/// A follower that cannot receive tries again for ever, and says why only in its log.
+/// Fails if the replica's log shows a replication error. A replica that cannot stream retries forever, and reports the reason
+/// only there.
 fn check_log(follower: &RunningPostgres) -> Result<(), EngineError> {
     let path = follower.paths().log();
     let log = fs::read(&path).map_err(EngineError::io(format!("read {}", path.display())))?;
-    // Lines of sessions have `USER@DATABASE` before the level. A client that is turned away is no failure.
+    // Ignore errors of client sessions, such as a rejected login. Their log lines have `USER@DATABASE` before the level.
     let is_failure = |line: &&str| {
         line.split_once("FATAL:")
             .is_some_and(|(prefix, _)| !prefix.contains('@'))

@@ -28,11 +28,11 @@ pub async fn unreplicated(server: &RunningPostgres) -> Result<Option<&'static st
     Ok(has_unlogged.then_some("unlogged tables"))
 }
 
-/// Each unlogged relation has a file from which a crash resets it. So no database need be connected to.
+/// Whether any relation is unlogged. It looks for init fork files, and so needs no connection to each database.
 fn has_unlogged(data: &Path) -> io::Result<bool> {
     for database in fs::read_dir(data.join("base"))? {
         let files = match fs::read_dir(database?.path()) {
-            // It is being dropped.
+            // The database is being dropped.
             Err(e) if e.kind() == io::ErrorKind::NotFound => continue,
             files => files?,
         };

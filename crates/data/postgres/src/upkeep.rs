@@ -15,8 +15,8 @@ use crate::roles::{identifier, literal, run};
 use crate::running::RunningPostgres;
 use crate::{ADMIN_DATABASE, ADMIN_ROLE, TOKEN_ROLE, locales};
 
-/// Settings that RDS lets its master user change for a session, a role or a database, and PostgreSQL only a superuser. One of
-/// an extension can be granted before its library is there.
+/// Settings that RDS lets its master user change for a session, a role or a database, and PostgreSQL only a superuser. An
+/// extension's setting can be granted before its library is loaded.
 const SETTINGS: [&str; 30] = [
     "auto_explain.log_analyze",
     "auto_explain.log_buffers",
@@ -50,8 +50,8 @@ const SETTINGS: [&str; 30] = [
     "track_io_timing",
 ];
 
-/// Without the module that guards commits, cancelling a backend can expose a commit that the standby lacks (see `cancel`). Such a
-/// server revokes that privilege from everyone, which shows in dumps.
+/// SQL that restores the default privileges on `pg_cancel_backend`, for servers with the commit guard module. Other servers
+/// revoke them, which shows in dumps: there a cancel can expose a commit that the standby lacks (see `cancel`).
 const CANCELS_NEED_NO_GUARD: &str = "
     UPDATE pg_catalog.pg_proc SET proacl = NULL
      WHERE oid = 'pg_catalog.pg_cancel_backend(integer)'::regprocedure AND proacl IS NOT NULL;
@@ -60,7 +60,7 @@ const CANCELS_ARE_FORBIDDEN: &str = "
     REVOKE ALL ON FUNCTION pg_catalog.pg_cancel_backend(integer) FROM PUBLIC;
 ";
 
-/// The master user's module runs the same for a new extension.
+/// SQL that sets the privileges on functions. The master user's module also runs it for each new extension.
 const FUNCTION_PRIVILEGES: &str = include_str!("../module/function_privileges.sql");
 
 /// SQL that drops the objects that earlier versions created in every database. A schema of that name that is a user's stays.
@@ -75,8 +75,8 @@ fn without_old_tools() -> String {
     )
 }
 
-/// Brings a server that takes writes to what this version wants. `in_each_database` is SQL of the caller's that belongs to it. A
-/// database that cannot be changed is logged, and tried again at the next start.
+/// Migrates a primary's roles and objects to this Quorate release, and runs the caller's SQL `in_each_database`. A database that
+/// cannot be changed is logged, and tried again at the next start.
 ///
 /// # Errors
 /// [`EngineError::Sql`] when the server does not answer the administrator.
@@ -113,7 +113,7 @@ pub async fn keep_up(server: &RunningPostgres, in_each_database: &str) -> Result
          GRANT pg_read_all_data, pg_write_all_data, rds_replication TO rds_superuser WITH ADMIN OPTION",
         SETTINGS.join(", ")
     );
-    // A major upgrade keeps the comment, and makes the catalog anew.
+    // The migration marker includes the major version: an upgrade keeps the marker, but recreates the system catalog.
     let major = admin
         .query_one(
             "SELECT current_setting('server_version_num')::int / 10000",
@@ -132,7 +132,7 @@ pub async fn keep_up(server: &RunningPostgres, in_each_database: &str) -> Result
     }
     // The second statement makes the master user's module check role membership.
     run(&admin, "grant settings", &grants).await?;
-    // One whose removal was cut short can be dropped and nothing else.
+    // Skip databases left invalid by an interrupted drop (`datconnlimit = -2`). They can only be dropped.
     const DATABASES: &str =
         "SELECT datname::text, datallowconn FROM pg_database WHERE datconnlimit <> -2 ORDER BY oid";
     let databases = admin.query(DATABASES, &[]).await;

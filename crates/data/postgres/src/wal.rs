@@ -19,7 +19,7 @@ const LONG_HEADER_BYTES: u64 = 40;
 const RECORD_HEADER_BYTES: usize = 24;
 /// The number of leading bytes of a record that are parsed.
 const HEAD_BYTES: usize = 64;
-/// In a page's header: it goes on with a record; it is the long one of a segment's first page.
+/// Flags of a WAL page header: the page continues a record, and the header is the long one of a segment's first page.
 const CONTINUES: u64 = 1;
 const LONG_HEADER: u64 = 2;
 /// The resource managers, and the kinds of their records.
@@ -61,16 +61,16 @@ pub(crate) struct Survey {
     /// A server that is given the target time itself goes on to just before that transaction's commit. By then a `DROP DATABASE`
     /// has removed its files.
     pub(crate) last: Option<WalPosition>,
-    /// The highest limits that the source ran with: a server with lower ones stops replaying there.
+    /// The highest values of limits such as `max_connections` that the source ran with. Replay stops on a server with lower ones.
     pub(crate) limits: BTreeMap<String, u64>,
 }
 
-/// Where a log has the transactions of a snapshot.
+/// The WAL position that corresponds to a snapshot.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct LastSeen {
     /// The last commit that the snapshot sees.
     pub(crate) at: Option<WalPosition>,
-    /// Whether a commit before it is not seen, or may not be. Transactions become visible in nearly the order of the log.
+    /// Whether some earlier commit is, or may be, invisible to the snapshot. Visibility follows WAL order only approximately.
     pub(crate) has_others: bool,
 }
 
@@ -134,12 +134,12 @@ impl<'a> Wal<'a> {
 
     /// Reads the log from a backup's start to its end, for the commits that a snapshot sees. Blocks.
     pub(crate) fn last_seen(&mut self, backup: Backup, seen: &Seen) -> io::Result<LastSeen> {
-        /// Far above the time from a commit's record to its visibility.
+        /// Commits this close in time may become visible out of WAL order. The real delay until visibility is far shorter.
         const NEAR_US: u64 = 10_000_000;
         let mut last = LastSeen::default();
         let mut last_us = 0;
         let mut has_unseen = false;
-        // Their records have the transaction's number beyond what is read.
+        // Track commits of prepared transactions by time: their transaction id lies beyond the bytes that are parsed.
         let mut prepared_us = Vec::new();
         let mut at = backup.start.0;
         while let Some(record) = self.record(&mut at)? {

@@ -30,7 +30,7 @@ pub async fn server_time(client: &Client) -> Result<String, EngineError> {
 /// # Errors
 /// [`EngineError::Sql`].
 pub async fn end_writes_before(client: &Client, timestamp: &str) -> Result<(), EngineError> {
-    // A cancel does nothing to a transaction that waits for its client.
+    // Sessions that are idle in a transaction must be terminated, since a cancel does nothing to them.
     const QUERY: &str = "
         SELECT CASE WHEN state = 'active' THEN pg_cancel_backend(pid) ELSE pg_terminate_backend(pid) END
           FROM pg_stat_activity

@@ -49,7 +49,7 @@ pub struct Config {
 /// The servers of one role.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Route {
-    /// A change cuts all connections.
+    /// The route's epoch. When it changes, all server connections are closed.
     pub epoch: Epoch,
     /// Servers that get new transactions. Without any, clients wait.
     pub targets: Vec<SocketAddr>,

@@ -21,7 +21,7 @@ pub enum PasswordMethod {
 /// A database user that may log in.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Account {
-    /// The password at the servers.
+    /// The password with which the proxy logs in to the database servers.
     pub password: String,
     /// The authentication method for clients.
     pub method: PasswordMethod,

@@ -12,10 +12,10 @@ pub(crate) enum Token<'a> {
     Symbol(u8),
 }
 
-/// Stands before and after the tokens too.
+/// A semicolon, which also serves as the sentinel before the first token and after the last.
 pub(crate) const END: Token<'static> = Token::Symbol(b';');
 
-/// Longer than any keyword or function that the proxy knows.
+/// A buffer for a lowercased word. It is longer than any keyword or function name that the proxy knows.
 pub(crate) type WordBuffer = [u8; 32];
 
 impl<'a> Token<'a> {

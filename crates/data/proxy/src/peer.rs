@@ -16,10 +16,10 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::failure::{Failure, Result};
 
-/// Messages are buffered whole, so that an error can follow any of them.
+/// Maximum size of a message. Messages are buffered whole, so that the proxy can send an error after any of them.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 256 << 20;
 pub(crate) const LOGIN_BYTES_MAX: usize = 64 << 10;
-/// With so much unsent output, the other side is not read.
+/// Backpressure limit: with this much unsent output, the proxy stops reading from the other side.
 pub(crate) const BACKLOG_BYTES: usize = 64 << 10;
 const READ_BYTES_MIN: usize = 2 << 10;
 const CONNECT_WITHIN: Duration = Duration::from_secs(3);
@@ -45,7 +45,7 @@ pub(crate) struct Peer {
     /// The next sequence number in MySQL's protocol.
     pub(crate) sequence: u8,
     needs_flush: bool,
-    /// Grows with the reads, up to `BACKLOG_BYTES`.
+    /// The size of the next read. It grows with the traffic, up to `BACKLOG_BYTES`.
     read_bytes: usize,
     has_grown: bool,
     budget: Vec<SemaphorePermit<'static>>,
@@ -68,7 +68,7 @@ impl Peer {
     pub(crate) async fn connect(address: SocketAddr) -> io::Result<Peer> {
         let stream = timeout(CONNECT_WITHIN, TcpStream::connect(address)).await??;
         stream.set_nodelay(true)?;
-        // A gateway may lose its link to a server that the catalog still lists.
+        // TCP keepalive detects a lost link to a server that the catalog still lists as up.
         let keepalive = socket2::TcpKeepalive::new()
             .with_time(Duration::from_secs(10))
             .with_interval(Duration::from_secs(3))
@@ -77,7 +77,8 @@ impl Peer {
         Ok(Peer::new(stream))
     }
 
-    /// Input that has arrived already goes to the handshake. It must never pass for encrypted input.
+    /// Takes the stream for a TLS handshake. Buffered input is fed to the handshake, so that injected plaintext can never pass as
+    /// encrypted.
     async fn take_stream(&mut self) -> io::Result<Box<dyn Stream>> {
         self.flush().await?;
         self.is_encrypted = true;

@@ -9,10 +9,10 @@ use tokio::sync::Notify;
 
 use crate::config::Role;
 
-/// Above the servers' own ids, and positive in 32 bits.
+/// The range of connection ids that the proxy assigns: above the servers' own ids, and positive as 32-bit integers.
 pub(crate) const CLIENT_IDS: std::ops::Range<u32> = 1 << 30..1 << 31;
 
-/// A server, and its own key for one connection.
+/// A server's address, and its cancel key for one connection.
 pub(crate) type Backend = (SocketAddr, Bytes);
 
 #[derive(Default)]
@@ -98,7 +98,8 @@ impl Client {
         self.state().backend = Some(backend);
     }
 
-    /// False if a cancel request may still hit the connection, which then must serve nobody else.
+    /// Detaches the client from its server connection. False if a cancel request may still hit that connection, which then must
+    /// not be reused.
     pub(crate) fn detach(&self) -> bool {
         let mut state = self.state();
         state.backend = None;

@@ -105,13 +105,13 @@ pub fn changes(
             let replacement = match own.map(|own| own.forces_replacement(name)) {
                 Some(false) => Replacement::False,
                 Some(true) if !is_unknown(&new[name]) => Replacement::True,
-                // An unknown value decides, or the forwarded endpoint, or a nested template.
+                // Replacement is uncertain if it depends on an unknown value, on a forwarded service, or on a nested template.
                 _ => Replacement::Conditional,
             };
             change.properties.insert(name.to_owned(), replacement);
         }
         if old.kind == "AWS::CloudFormation::Stack" {
-            // The same URL may hold another template.
+            // A nested stack always counts as changed: the same URL may hold a new template.
             change
                 .properties
                 .insert("TemplateURL".into(), Replacement::Conditional);

@@ -46,7 +46,7 @@ pub(crate) struct Evaluator<'a> {
     /// The resources and attributes that were read.
     pub(crate) references: BTreeSet<(String, String)>,
     pub(crate) imports: BTreeSet<String>,
-    /// Functions can multiply their input, so their results share a budget.
+    /// The total size of function results so far. It is limited, because nested functions can multiply their input.
     spent: usize,
 }
 
@@ -67,7 +67,7 @@ impl<'a> Evaluator<'a> {
         }
     }
 
-    /// Works in rounds, so that a long chain of conditions takes no stack.
+    /// Evaluates all conditions iteratively, so that a long chain of them cannot overflow the stack.
     pub(crate) fn settle_conditions(&mut self) -> Result<()> {
         let mut open = Vec::from_iter(fields(&self.document["Conditions"]));
         while let Some(&(first, _)) = open.first() {
@@ -151,7 +151,7 @@ impl<'a> Evaluator<'a> {
                     return self.substitute(&pattern, &variables);
                 }
             }
-            // Rules ask EC2 with these.
+            // These rule functions look up EC2 resources, so their value is unknown here.
             ("Fn::ValueOf" | "Fn::ValueOfAll" | "Fn::RefAll", _) => return Ok(unknown()),
             _ => {
                 let argument = self.evaluate(argument)?;
@@ -203,7 +203,7 @@ impl<'a> Evaluator<'a> {
         }))
     }
 
-    /// A parameter, a resource, or `Resource.Attribute`.
+    /// Resolves a name: a parameter, a resource, or `Resource.Attribute`.
     fn variable(&mut self, name: &str) -> Result<Value> {
         if let Some(value) = self.environment.parameters.get(name) {
             return Ok(typed(&self.document["Parameters"][name], value));
@@ -223,7 +223,7 @@ impl<'a> Evaluator<'a> {
                     .cloned()
                     .unwrap_or_else(unknown)
             }
-            // SAM's translator would have generated it.
+            // Use a placeholder: the missing resource may be one that SAM's translator would generate.
             _ if has_untranslated(self.document) => json!(format!("skipped-{resource}")),
             _ => bail!("Unresolved resource dependencies [{resource}]"),
         })

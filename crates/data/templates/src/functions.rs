@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::parse::WEIGHT_MAX;
 use crate::value::{is_same, is_true, items, text};
 
-/// None for an unknown function, and for arguments that do not fit.
+/// Evaluates an intrinsic function. None for an unknown function or invalid arguments.
 pub(crate) fn apply(name: &str, argument: &Value) -> Option<Value> {
     let has = |list: &[Value], wanted: &Value| list.iter().any(|item| is_same(item, wanted));
     Some(match (name, items(argument)) {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::error::{Result, bail};
 use crate::value::{fields, is_true, items, text};
 
-/// The given values with the defaults. No error quotes a value, which may be a password.
+/// Validates a stack's parameter values, and fills in defaults. No error quotes a value, which may be a password.
 pub fn bind_parameters(
     document: &Value,
     mut given: BTreeMap<String, String>,

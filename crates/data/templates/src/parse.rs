@@ -15,7 +15,7 @@ pub(crate) const DEPTH_MAX: usize = 64;
 /// Maximum size of a document in memory, after aliases and transforms.
 pub(crate) const WEIGHT_MAX: usize = 4 << 20;
 
-/// A document, with short tags in their long form. Errors name their line.
+/// Parses a JSON or YAML template, and expands short tags such as `!Ref`. Errors name their line.
 pub fn parse(body: &str) -> Result<Value> {
     if body.len() > TEMPLATE_BYTES_MAX {
         bail!("The template is larger than {TEMPLATE_BYTES_MAX} bytes.");
@@ -57,7 +57,7 @@ fn yaml(body: &str) -> Result<Value> {
 struct Reader<'a> {
     parser: Parser<'a, StrInput<'a>>,
     anchors: BTreeMap<usize, Value>,
-    /// The weight of all anchors and aliases so far.
+    /// The estimated memory of all YAML anchors and aliases copied so far.
     copied: usize,
     line: usize,
 }
@@ -90,7 +90,7 @@ impl<'a> Reader<'a> {
         Ok(document)
     }
 
-    /// None at the end of a collection.
+    /// Parses the next YAML value. None at the end of a list or mapping.
     fn node(&mut self, level: usize) -> Result<Option<Value>> {
         if level > DEPTH_MAX {
             bail!("Values are nested deeper than {DEPTH_MAX} levels.");
@@ -169,7 +169,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// A number that would be printed otherwise stays text: version 15.10 is not 15.1.
+/// Parses an unquoted YAML scalar. A number that would print differently stays text: version 15.10 is not 15.1.
 fn plain(text: &str) -> Value {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => Value::Null,

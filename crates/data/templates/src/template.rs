@@ -11,7 +11,7 @@ use crate::parse::check_bounds;
 use crate::types::ResourceType;
 use crate::value::{fields, items, text};
 
-/// Twice AWS's quota.
+/// Maximum resources in a template: twice AWS's quota.
 const RESOURCES_MAX: usize = 1_000;
 const SECTIONS: [&str; 11] = [
     "AWSTemplateFormatVersion",
@@ -86,14 +86,14 @@ pub struct Template<'a> {
     document: &'a Value,
     environment: Environment,
     conditions: BTreeMap<String, bool>,
-    /// Each stands after those that it depends on.
+    /// The resources, each after those that it depends on.
     pub resources: Vec<Declared>,
     /// The names of the exports that it reads.
     pub imports: BTreeSet<String>,
 }
 
 impl<'a> Template<'a> {
-    /// The checks that need no parameters.
+    /// Validates a template's structure, as far as that needs no parameter values.
     pub fn check_form(document: &Value) -> Result<()> {
         check_bounds(document)?;
         if let Some((name, _)) =
@@ -118,7 +118,7 @@ impl<'a> Template<'a> {
             if !resource["Type"].is_string() {
                 bail!("Resources/{id}: Every Resources object must contain a Type member.");
             }
-            // A misspelt DeletionPolicy would cost the data.
+            // Reject unknown resource attributes: ignoring a misspelt DeletionPolicy could lose data.
             if let Some((name, _)) =
                 fields(resource).find(|(name, _)| !RESOURCE_FIELDS.contains(&name.as_str()))
             {
@@ -284,7 +284,8 @@ fn declare(
     {
         bail!("Unresolved resource dependencies [{missing}]");
     }
-    // An untranslated resource stands for several, which may be on both sides of a dependency.
+    // Infer no dependencies for an untranslated SAM resource. It stands for several resources, so its references could form a
+    // false cycle.
     if !kind.starts_with("AWS::Serverless::") {
         depends_on.extend(evaluator.references.iter().map(|(id, _)| id.clone()));
     }

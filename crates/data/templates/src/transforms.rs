@@ -47,7 +47,7 @@ pub fn translate_simple_tables(document: &mut Value) {
     }
 }
 
-/// An expression that reads no resource, such as the location of an included file.
+/// Evaluates an expression that reads no resource, such as the location of an included file.
 pub fn evaluate_early(
     document: &Value,
     environment: &Environment,

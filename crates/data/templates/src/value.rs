@@ -66,7 +66,7 @@ pub fn merge(value: &mut Value, more: &Value) {
     }
 }
 
-/// Equality by text, so that quoting a number replaces no database.
+/// Compares values by their text, so that merely quoting a number in a template does not replace a database.
 #[must_use]
 pub fn is_same(a: &Value, b: &Value) -> bool {
     match (a, b) {
@@ -87,7 +87,7 @@ pub fn differing<'a>(a: &'a Value, b: &'a Value) -> impl Iterator<Item = &'a str
         .filter(|name| !is_same(&a[name], &b[name]))
 }
 
-/// Roughly its bytes in memory.
+/// Estimates a JSON value's size in memory, in bytes.
 pub(crate) fn weight(value: &Value) -> usize {
     size_of::<Value>()
         + match value {

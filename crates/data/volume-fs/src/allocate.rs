@@ -36,7 +36,7 @@ pub(crate) struct Allocator {
 }
 
 impl Allocator {
-    /// All pages but those of `used`.
+    /// Creates an allocator in which all pages below `max` are free, except those in `used`.
     ///
     /// # Errors
     /// When a page is used twice or lies beyond `max`.
@@ -96,7 +96,8 @@ impl Allocator {
         Some(self.cut(at, start, want.min(len)))
     }
 
-    /// Takes up to `want` pages in a row: the lowest run that is long enough, the end, the lowest run of all.
+    /// Allocates up to `want` contiguous pages. Prefers the lowest free run that is long enough, then the volume's end, then the
+    /// lowest run of any length.
     pub(crate) fn take(&mut self, want: u64) -> Option<Run> {
         let mut runs = self.free.iter().take(TRIES_MAX);
         if let Some((&start, _)) = runs.find(|(_, len)| **len >= want) {

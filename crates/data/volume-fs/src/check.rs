@@ -87,7 +87,7 @@ fn same(inode: &Inode, stored: &Inode) -> bool {
         && entries(inode) == entries(stored)
 }
 
-/// Every folder with a name lies below the root, and has one name.
+/// Checks that every linked folder is reachable from the root, and has exactly one name.
 fn reach(state: &State) -> Result<(), FsError> {
     for (ino, inode) in &state.inodes {
         let Some(folder) = &inode.folder else {

@@ -5,15 +5,15 @@
 
 use crate::state::State;
 
-/// Any file gets this part of its size, up to `SHORT_PAGES_MAX`.
+/// A growing file preallocates at least its size divided by this, up to `SHORT_PAGES_MAX`.
 const SHORT_SHARE: u64 = 8;
 const SHORT_PAGES_MAX: u64 = 64;
-/// A long run is so many times the file's size, but no more than this part of the volume.
+/// A large preallocation is this multiple of the file's size, capped at the volume's used pages divided by `LONG_SHARE`.
 const LONG_FACTOR: u64 = 31;
 const LONG_SHARE: u64 = 1_024;
-/// No run is long once this part of the volume is kept ready.
+/// Large preallocations stop once the preallocated pages reach the volume's used pages divided by this.
 const READY_SHARE: u64 = 8;
-/// PostgreSQL's files end here, so a run that went further would never be used.
+/// Preallocation stops at this file size. PostgreSQL splits tables into 1 GiB files, so further pages would never be used.
 const BOUNDARY_BYTES: u64 = 1 << 30;
 
 impl State {

@@ -14,14 +14,14 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-/// How long a hold lasts at most, in milliseconds.
+/// Maximum time that a partly received write delays consistency points, in milliseconds.
 pub const HOLD_MS_MAX: u64 = 100;
-/// How old a chain of overlapping holds may be for another one to open, in milliseconds.
+/// Once overlapping partial writes have delayed consistency points for this many milliseconds, new ones must wait.
 pub const CHAIN_MS_MAX: u64 = 20;
 
 #[derive(Debug, Clone, Copy)]
 struct Hold {
-    /// Where the rest would begin.
+    /// The file offset at which the write's next piece is expected.
     next: u64,
     thread: u32,
     ends: Instant,
@@ -31,7 +31,7 @@ struct Hold {
 #[derive(Debug, Default)]
 pub(crate) struct Holds {
     open: HashMap<u64, Hold>,
-    /// When the first one of the chain opened.
+    /// Since when at least one partly received write has been open without a break.
     since: Option<Instant>,
 }
 
@@ -40,25 +40,25 @@ impl Holds {
         self.open.is_empty()
     }
 
-    /// Whether a write from `from` to `to` may be a part of one that has not arrived.
+    /// Whether a write from `from` to `to` may be the first piece of a larger `write()` that the kernel split.
     pub(crate) fn would_open(from: u64, to: u64, page_bytes: u64) -> bool {
         from.is_multiple_of(page_bytes) && !to.is_multiple_of(page_bytes)
     }
 
-    /// Whether the write continues the file's hold.
+    /// Whether this write is the next piece of the file's partly received write.
     pub(crate) fn continues(&self, ino: u64, from: u64, thread: u32) -> bool {
         self.open
             .get(&ino)
             .is_some_and(|hold| hold.next == from && hold.thread == thread)
     }
 
-    /// Whether the chain is too old for another hold.
+    /// Whether partial writes have delayed consistency points for so long that a new one must wait.
     pub(crate) fn too_old(&self, now: Instant) -> bool {
         self.since
             .is_some_and(|since| now.duration_since(since) > Duration::from_millis(CHAIN_MS_MAX))
     }
 
-    /// Takes note of a write: opens, goes on with or ends the file's hold.
+    /// Records a write, which may start, continue or complete the file's partly received write.
     pub(crate) fn written(
         &mut self,
         ino: u64,
@@ -86,25 +86,25 @@ impl Holds {
         }
     }
 
-    /// Ends the file's hold, if it has one.
+    /// Stops waiting for the rest of the file's partly received write, if it has one.
     pub(crate) fn end(&mut self, ino: u64) {
         self.open.remove(&ino);
         self.ended();
     }
 
-    /// Ends the holds of a thread that does something else.
+    /// Stops waiting for the rest of a thread's partly received writes, since it has started another operation.
     pub(crate) fn end_of_thread(&mut self, thread: u32) {
         self.open.retain(|_, hold| hold.thread != thread);
         self.ended();
     }
 
-    /// Ends the holds whose time is over.
+    /// Stops waiting for the partly received writes that have timed out.
     pub(crate) fn end_overdue(&mut self, now: Instant) {
         self.open.retain(|_, hold| hold.ends > now);
         self.ended();
     }
 
-    /// When the next one is overdue.
+    /// When the next partly received write times out.
     pub(crate) fn next_end(&self) -> Option<Instant> {
         self.open.values().map(|hold| hold.ends).min()
     }

@@ -48,7 +48,7 @@ pub struct Attributes {
     pub pages: u64,
     /// Bytes of a page.
     pub page_bytes: u64,
-    /// Last read, as far as somebody set it.
+    /// The access time. Only explicit updates change it.
     pub atime: SystemTime,
     /// Last change of the contents.
     pub mtime: SystemTime,
@@ -59,7 +59,7 @@ pub struct Attributes {
 #[derive(Debug)]
 pub(crate) struct Inode {
     pub(crate) attributes: InodeRow,
-    /// Where its row lies, and what is written there.
+    /// The location of the inode's metadata row, and the row's stored content.
     pub(crate) row: RowId,
     pub(crate) stored: [u8; INODE_BYTES],
     pub(crate) extents: Extents,
@@ -71,7 +71,7 @@ pub(crate) struct Inode {
     pub(crate) lookups: u64,
     /// The LSN after the last unit of writes that changed this inode.
     pub(crate) last: Lsn,
-    /// Counts the times when it lost pages.
+    /// Incremented whenever pages are unmapped from the file, so that unlocked reads can detect it.
     pub(crate) pages_lost: u64,
 }
 
@@ -141,7 +141,7 @@ pub(crate) fn is_folder(mode: u32) -> bool {
     mode & TYPE == FOLDER
 }
 
-/// The mode of something made, with the type that it has when none is said.
+/// The mode of a new inode. Without type bits it becomes a regular file.
 pub(crate) fn file_mode(mode: u32) -> u32 {
     if mode & TYPE == 0 { mode | FILE } else { mode }
 }

@@ -11,7 +11,7 @@ use crate::rows::{RowId, Tag, frame};
 use crate::state::{SPARE_PAGES, State};
 use crate::unit::Unit;
 
-/// How many pages one unit frees at most.
+/// Maximum pages freed in one atomic write to the volume.
 pub(crate) const FREED_MAX: u64 = 512;
 const EXTENT_BYTES: usize = 28;
 const LEN_MAX: u64 = u32::MAX as u64;
@@ -155,7 +155,8 @@ impl State {
         Ok(())
     }
 
-    /// Takes the pages of `from..to` away from a file. They are free at once, or, when they are many, belong to an inode that dies.
+    /// Unmaps the blocks `from..to` of a file. A few pages are freed at once, and many move to an orphan inode that is freed
+    /// gradually.
     pub(crate) fn unmap(
         &mut self,
         unit: &mut Unit,
@@ -230,7 +231,7 @@ impl State {
         Ok(())
     }
 
-    /// A part of a cut extent: in the old extent's row while that is not taken, else in one of its own.
+    /// Stores a remaining part of a split extent. The first part reuses the old extent's row, and a second gets a new row.
     fn keep_part(
         &mut self,
         unit: &mut Unit,
@@ -260,7 +261,7 @@ impl State {
         self.space.give(run);
     }
 
-    /// Frees some pages of a dying inode, at last itself. True when it is gone.
+    /// Frees some pages of an orphaned inode, and finally the inode itself. True once it is gone.
     pub(crate) fn free_some(&mut self, unit: &mut Unit, ino: u64) -> Result<bool, FsError> {
         let Some(inode) = self.inodes.get_mut(&ino) else {
             return Ok(true);
@@ -283,7 +284,7 @@ impl State {
         Ok(gone)
     }
 
-    /// Takes note of how far the log reached with a unit.
+    /// Records the LSN that an fsync of each changed inode must wait for.
     pub(crate) fn logged(&mut self, touched: &[u64], lsn: Lsn) {
         self.last = lsn;
         for ino in touched {

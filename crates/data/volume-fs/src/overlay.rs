@@ -18,7 +18,7 @@ use crate::own_pages::OwnPages;
 use crate::page_map::PageMap;
 use crate::unit::{Unit, zeros};
 
-/// Own pages that go into the volume as one unit.
+/// The number of a promoted reader's local pages that are written back to the volume in one batch.
 const DRAINED_PAGES: usize = 32;
 
 /// Pages of a base, with changes that lie in a local file.
@@ -32,7 +32,7 @@ pub struct Overlay {
 pub(crate) struct Layers {
     pub(crate) own: OwnPages,
     pub(crate) bases: Vec<Base>,
-    /// Set by a handover.
+    /// The location of the engine's checkpoint pointer. Set once the reader has taken over the volume.
     pub(crate) checkpoint: Option<Checkpoint>,
 }
 
@@ -41,14 +41,15 @@ pub(crate) struct Base {
     pub(crate) map: PageMap,
 }
 
-/// The bytes that say where the engine's recovery starts. They must not change before the volume has all own pages.
+/// The location of the engine's checkpoint pointer. These bytes must not change until all of the reader's local pages are in the
+/// volume.
 pub(crate) struct Checkpoint {
     pub(crate) page: PageId,
     pub(crate) bytes: Range<usize>,
 }
 
 impl Base {
-    /// Every page under its own number.
+    /// A base layer that maps every page number to itself.
     pub(crate) fn whole(pages: Arc<dyn Pages>) -> Base {
         let map = PageMap::from_iter([(
             0,
@@ -80,7 +81,7 @@ impl Overlay {
         })
     }
 
-    /// Bytes of the reader's own pages.
+    /// Bytes of the pages that the reader has written locally.
     #[must_use]
     pub fn bytes_used(&self) -> u64 {
         self.bytes_used.load(Ordering::Relaxed)
@@ -165,7 +166,7 @@ impl Layers {
         Ok(false)
     }
 
-    /// Writes some own pages into the volume; none if there is none left.
+    /// Writes a batch of the reader's local pages back to the volume. None if no local page is left.
     pub(crate) fn drain(&mut self, point: Point) -> Result<Option<Lsn>, PagesError> {
         let pages: Vec<u64> = self.own.pages.keys().copied().take(DRAINED_PAGES).collect();
         if pages.is_empty() {
@@ -174,7 +175,7 @@ impl Layers {
         self.write_after_own(&pages, Vec::new(), point).map(Some)
     }
 
-    /// Writes one unit into the volume: the own ones among `pages`, then `writes`.
+    /// Atomically writes the reader's local copies of `pages` to the volume, followed by `writes`. Then drops those local copies.
     fn write_after_own(
         &mut self,
         pages: &[u64],
@@ -237,7 +238,8 @@ impl Pages for Overlay {
         Ok(found)
     }
 
-    /// Before a handover it returns LSN 0, for which no sync waits.
+    /// Writes pages locally, or to the volume once the reader has taken it over. Local writes return LSN 0, for which no sync
+    /// waits.
     fn write(&self, writes: Vec<PageWrite>, point: Point) -> Result<Lsn, PagesError> {
         if let Some(beyond) = writes.iter().find(|write| write.page.0 >= self.pages_max) {
             return Err(PagesError::BeyondEnd(beyond.page));

@@ -29,14 +29,14 @@ pub(crate) struct OwnPage {
 
 pub(crate) struct OwnPages {
     file: ScratchPages,
-    /// Places whose content is not in the file yet, the least recently written first.
+    /// Buffered pages not yet written to the local file, by their slot in it, least recently written first.
     recent: VecDeque<(u64, Vec<u8>)>,
     page_bytes: usize,
     pub(crate) pages: BTreeMap<u64, OwnPage>,
     free: BTreeSet<u64>,
     end: u64,
     pub(crate) last: Stamp,
-    /// For reports, which must not wait for a write.
+    /// The size of the local pages. It is atomic, so that status reports need not wait for a write.
     pub(crate) bytes_used: Arc<AtomicU64>,
 }
 
@@ -92,7 +92,7 @@ impl OwnPages {
         self.pages.get(&page)?.place
     }
 
-    /// Writes a whole page, or a part of one that has a place.
+    /// Writes a whole page, or part of a page that is already stored locally.
     pub(crate) fn write(
         &mut self,
         page: u64,
@@ -163,8 +163,8 @@ impl OwnPages {
         self.count();
     }
 
-    /// Gives the disk back the next run of free places from `from` on, and says where to go on. The runs are short, because
-    /// the engine's reads and writes wait meanwhile.
+    /// Punches a hole for the next run of free slots from `from` on, and returns where to resume. Runs are kept short, because
+    /// the engine's I/O waits meanwhile.
     pub(crate) fn punch(&self, from: u64) -> Result<Option<u64>, PagesError> {
         const RUN_PAGES_MAX: usize = 512;
         let Some(first) = self.free.range(from..).next().copied() else {
@@ -180,7 +180,7 @@ impl OwnPages {
             self.offset(len).cast_signed(),
         ) {
             Ok(()) => Ok(Some(first + len)),
-            // Free places are used again all the same.
+            // Without hole punching the file does not shrink, but its free slots are still reused.
             Err(Errno::EOPNOTSUPP) => Ok(None),
             Err(error) => Err(failed(error.into())),
         }

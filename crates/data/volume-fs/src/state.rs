@@ -64,7 +64,7 @@ impl State {
         self.space.used() - self.ready_pages
     }
 
-    /// Gives the pages back that are kept for a file.
+    /// Releases the pages preallocated for a file.
     pub(crate) fn unready(&mut self, ino: u64) {
         if let Some(run) = self.ready.remove(&ino) {
             self.ready_pages -= run.len;
@@ -72,7 +72,7 @@ impl State {
         }
     }
 
-    /// Takes up to `want` pages in a row, giving up those that are kept ready when there are no others.
+    /// Allocates up to `want` contiguous pages. Reclaims other files' preallocated pages if no others are free.
     pub(crate) fn take_pages(&mut self, want: u64) -> Result<Run, FsError> {
         if let Some(run) = self.space.take(want) {
             return Ok(run);
@@ -275,7 +275,7 @@ impl State {
         unit.touch(ino);
     }
 
-    /// Takes note that an inode has lost a name, or a user: it dies when it has none left.
+    /// Called when an inode loses a name or a user. Queues it for freeing if it has neither left.
     pub(crate) fn unlinked(&mut self, ino: u64) {
         let Some(inode) = self.inodes.get(&ino) else {
             return;

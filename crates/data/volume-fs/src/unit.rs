@@ -9,12 +9,12 @@ use quorate_volume::{Content, PageWrite};
 
 use crate::rows::{RowId, SLOT_BYTES};
 
-/// Changed bytes that lie nearer to each other are written as one piece: what a record of the log costs by itself.
+/// Changed byte ranges closer than this are merged into one write. It is about the overhead of a log record.
 const GAP_BYTES: usize = 32;
 
 static ZEROS: [u8; 65_536] = [0; 65_536];
 
-/// Zeros, without a copy of their own. `len` is at most a page's length.
+/// Returns `len` zero bytes from a shared buffer, without allocating. `len` is at most a page's length.
 pub(crate) fn zeros(len: usize) -> Bytes {
     Bytes::from_static(&ZEROS[..len])
 }
@@ -76,7 +76,7 @@ impl Unit {
         self.bytes(row.page, row.offset(), zeros((slots - 1) * SLOT_BYTES + 1));
     }
 
-    /// One write of each whole page, as if all had been zeros. A volume need not fetch such pages first.
+    /// Merges the writes into whole-page images on a background of zeros, so that the volume need not fetch those pages first.
     pub(crate) fn over_zeros(self, page_bytes: usize) -> Vec<PageWrite> {
         let mut pages: BTreeMap<PageId, Vec<u8>> = BTreeMap::new();
         for write in self.writes {

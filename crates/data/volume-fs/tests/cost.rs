@@ -23,7 +23,7 @@ impl World {
         World { pages, fs }
     }
 
-    /// Units, page writes, bytes.
+    /// Measures an operation's cost: atomic batches, page writes and bytes.
     fn cost(&self, act: impl FnOnce()) -> (usize, usize, usize) {
         let units = self.pages.units();
         let bytes = self.pages.bytes_written();

@@ -30,7 +30,7 @@ struct World {
     model: Model,
     /// Held as the kernel would hold what is open.
     open: Vec<Id>,
-    /// From how many units on the volume holds this.
+    /// The model's history: each state, with the number of write batches from which it holds.
     story: Vec<(usize, Model)>,
 }
 
@@ -97,7 +97,7 @@ impl World {
         if changed {
             self.story.push((units + 1, self.model.clone()));
         } else {
-            // Without a unit nothing may have changed.
+            // An operation that wrote nothing to the volume must not have created anything.
             let old = before.nodes.len();
             let new = self.model.nodes.len();
             assert!(new <= old, "something was made without a unit");

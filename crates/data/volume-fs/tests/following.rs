@@ -137,7 +137,7 @@ fn change_both(pair: &Pair, rng: &mut ChaCha8Rng) {
                 _ => put(files, name, block, version),
             }
         }
-        // So the two give different pages to the same block.
+        // An extra write makes writer and reader allocate different pages for the same block.
         put(&pair.writer, "scratch", block, 9);
     }
     file(&pair.writer, "scratch");

@@ -20,7 +20,7 @@ use rand::Rng;
 
 /// `nobody`: neither will run as root.
 const USER: u32 = 65_534;
-/// As large as InnoDB's.
+/// The volume's page size, equal to InnoDB's.
 const PAGE_BYTES: usize = 16_384;
 const WRITERS: usize = 6;
 
@@ -81,7 +81,7 @@ const MYSQL: Program = Program {
     own_tables: "mysql.user, mysql.db",
 };
 
-/// Those of the two that can be run here.
+/// The installed servers, of MySQL and MariaDB.
 fn installed() -> Vec<Program> {
     let is_there = |program: &Program| {
         let version = command(program.server).arg("--version").output().unwrap();
@@ -226,7 +226,7 @@ impl Drop for Engine {
 fn install(program: Program, place: &Place) {
     fs::set_permissions(place.folder(), fs::Permissions::from_mode(0o755)).unwrap();
     let data = private_folder(place.path().join("data"));
-    // A server that starts removes what others have in the same folder.
+    // Give each server a private temporary folder: a starting server deletes others' files in a shared one.
     let own = private_folder(place.folder().join("own"));
     let (installer, options): (_, &[_]) = if program.server == MARIADB.server {
         let own = &[
@@ -321,7 +321,7 @@ fn crash_under_load(program: Program) {
     }
 }
 
-/// A commit syncs the binary log alone. InnoDB's was written before, and is there whenever that is.
+/// A commit fsyncs only the binlog. InnoDB's redo log was written earlier, so on an ordered volume it survives too.
 #[test]
 fn a_commit_survives_a_crash_right_after_it() {
     if can_mount() {

@@ -77,7 +77,7 @@ fn crashes(page_bytes: usize, settings: &[&str]) {
         place.unmount();
         place = Place::new(left);
         let data = data_folder(&place);
-        // The process that it names may be any other one.
+        // Remove the stale PID file, whose PID may belong to another process by now.
         let _ = fs::remove_file(data.join("postmaster.pid"));
         let engine = Engine::start(&data, place.folder(), settings);
         check(&engine);

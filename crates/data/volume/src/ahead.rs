@@ -17,9 +17,9 @@ use bytes::Bytes;
 use crate::cache::PageCache;
 use crate::protocol::{GroupSizes, PageId};
 
-/// Pages of a chunk: as many as files that grow get in a row.
+/// Pages in one read-ahead chunk. It matches the contiguous runs that growing files get.
 const CHUNK_PAGES: u64 = 64;
-/// Credit at most, and at the beginning, in pages.
+/// The initial and maximum read-ahead budget, in pages.
 const CREDIT_MAX: u64 = 64 * CHUNK_PAGES;
 /// Read-ahead credit earned when a prefetched page is requested.
 const USED_EARNS: u64 = 2;
@@ -46,7 +46,7 @@ pub(crate) struct Polled<'a> {
     pub(crate) missing: Vec<usize>,
     /// Further pages to prefetch, all from the protection group of the last missing page.
     pub(crate) others: Vec<PageId>,
-    /// To be dropped when `others` are in memory.
+    /// Marks the chunk as being fetched. Drop it once `others` are cached, to release waiting readers.
     _under_way: Option<UnderWay<'a>>,
 }
 
@@ -195,7 +195,7 @@ impl Drop for UnderWay<'_> {
 mod tests {
     use super::*;
 
-    /// Misses pages of so many chunks, a page of each, and asks for `of_each` of what was read ahead. How many pages were.
+    /// Misses one page in each chunk, then requests `of_each` of the prefetched pages. Returns how many pages were prefetched.
     fn miss(ahead: &ReadAhead, chunks: Range<u64>, of_each: u64) -> u64 {
         let mut pages = 0;
         for chunk in chunks {
@@ -256,7 +256,7 @@ mod tests {
             let second = scope.spawn(|| ahead.turn(PageId(2), 63, false));
             drop(first);
             let turn = second.join().unwrap();
-            // It may have come after the first had ended.
+            // The second reader may have arrived after the first one's fetch ended.
             assert!(matches!(turn, Turn::PollAgain | Turn::Ahead(_)));
         });
     }

@@ -25,7 +25,7 @@ struct Cached {
 /// A page that was found.
 pub(crate) struct Hit {
     pub(crate) bytes: Bytes,
-    /// Whether it was read ahead, and this is the first time that somebody asks for it.
+    /// Whether this is the first request for a prefetched page.
     pub(crate) first: bool,
 }
 
@@ -61,7 +61,7 @@ impl PageCache {
         })
     }
 
-    /// Whether it is there; it does not count as used.
+    /// Whether a page is cached. This does not mark it as recently used.
     pub(crate) fn has(&self, page: PageId) -> bool {
         self.pages.contains_key(&page)
     }
@@ -164,7 +164,7 @@ mod tests {
         cache.written(PageId(1), Bytes::from_static(b"new"), Lsn(10));
         cache.fetched_ahead(PageId(1), Bytes::from_static(b"old"), Lsn(9));
         assert_eq!(cache.get(PageId(1)), Some(Bytes::from_static(b"new")));
-        // Let go, and then an older answer arrives.
+        // The page is evicted, and then a stale read of it completes.
         cache.trim(Lsn(10));
         cache.trim(Lsn(10));
         assert!(!cache.has(PageId(1)));

@@ -10,27 +10,28 @@ use crate::protocol::{
     Refusal, Sealed, SegmentId, Speaker, VolumeId,
 };
 
-/// Takes records: `AppendTo` to `Reached`s, one for each copy that was named.
+/// The RPC that appends records: takes `AppendTo`, and returns a `Reached` for each named copy.
 pub(crate) const APPEND: &str = "volume/append";
-/// Promises an epoch: `SealOf` to `Sealed`.
+/// The RPC that fences off writers of lower epochs: takes `SealOf`, and returns `Sealed`.
 pub(crate) const SEAL: &str = "volume/seal";
 /// Whether a segment may have come back on an older disk: `SegmentId` to `bool`. Older releases refuse it.
 pub(crate) const IS_UNVERIFIED: &str = "volume/is-unverified";
-/// Tells what a segment has: `SurveyOf` to `Sealed`.
+/// The RPC that reports a segment's records and state without fencing: takes `SurveyOf`, and returns `Sealed`.
 pub(crate) const SURVEY: &str = "volume/survey";
-/// Takes a history over: `AdoptBy` to the SCL.
+/// The RPC that gives a segment a new writer's history of log truncations: takes `AdoptBy`, and returns the SCL.
 pub(crate) const ADOPT: &str = "volume/adopt";
 /// Reads pages: `ReadFrom` to `PagesRead`.
 pub(crate) const READ: &str = "volume/read";
 /// Gossip: `PullFrom` to `Pulled`.
 pub(crate) const PULL: &str = "volume/pull";
-/// Copies pages to a segment that has none: `CopyFrom` to `Copied`.
+/// The RPC that copies pages to a segment being rebuilt: takes `CopyFrom`, and returns `Copied`.
 pub(crate) const COPY: &str = "volume/copy";
-/// Says which pages there are: `ListFrom` to `PagesListed`.
+/// The RPC that lists a segment's pages: takes `ListFrom`, and returns `PagesListed`.
 pub(crate) const LIST: &str = "volume/list";
-/// Also says which of them changed after an LSN: `(ListFrom, Lsn)` to `ChangesListed`. Older releases refuse it.
+/// The RPC that lists a segment's pages, and those that changed after an LSN: `(ListFrom, Lsn)` to `ChangesListed`. Older
+/// releases refuse it.
 pub(crate) const LIST_CHANGES: &str = "volume/list-changes";
-/// Keeps page versions for a view: `HoldAt` to nothing.
+/// The RPC that retains page versions for a read view: takes `HoldAt`.
 pub(crate) const HOLD: &str = "volume/hold";
 /// Reports a segment's status: `SegmentId` to `SegmentStatus`.
 pub(crate) const STATUS: &str = "volume/status";
@@ -61,7 +62,7 @@ impl AppendTo {
 /// A segment's response to being sealed against older epochs.
 pub(crate) type SealAnswer = Result<Sealed, SegmentError>;
 
-/// How far a copy's chain reaches on disk, or why it took nothing.
+/// The end of a copy's gapless log on disk (its SCL), or why it rejected the append.
 pub(crate) type Reached = Result<Lsn, SegmentError>;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -127,11 +128,11 @@ pub(crate) struct PullFrom {
 /// A peer's records beyond the requester's SCL.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct PulledRecords {
-    /// The peer's history, when the asker's is older.
+    /// The peer's history of log truncations, if the requester's is older.
     pub(crate) history: Option<CutHistory>,
     /// Records in the order of LSNs; fewer than there are when they are many.
     pub(crate) records: Vec<Record>,
-    /// The records that follow have become pages: those have to be copied.
+    /// Whether the peer has already coalesced the requested records into pages. The requester must then copy pages instead.
     pub(crate) coalesced: bool,
     pub(crate) complete: Complete,
 }
@@ -139,7 +140,7 @@ pub(crate) struct PulledRecords {
 /// A peer's records.
 pub(crate) type Pulled = Result<PulledRecords, SegmentError>;
 
-/// Pages from `from` on, as they are in the page store. The peer coalesces no further for a while.
+/// A request to copy a peer's stored pages from `from` on. The peer pauses coalescing for a while.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct CopyFrom {
     pub(crate) segment: SegmentId,
@@ -152,7 +153,7 @@ pub(crate) struct CopiedPages {
     pub(crate) pages: Vec<(PageId, Lsn, Bytes)>,
     /// Where to go on; none at the end.
     pub(crate) next: Option<PageId>,
-    /// Up to which record the pages have everything.
+    /// The LSN up to which the log is applied to these pages.
     pub(crate) base: Lsn,
     pub(crate) complete: Complete,
 }
@@ -173,7 +174,7 @@ pub(crate) enum Keeps {
 pub(crate) struct HoldAt {
     pub(crate) volume: VolumeId,
     pub(crate) view: u64,
-    /// None: the view has ended.
+    /// The LSN to hold; none releases the hold.
     pub(crate) at: Option<Lsn>,
     /// The data that the hold retains.
     pub(crate) keeps: Keeps,
@@ -196,7 +197,7 @@ pub(crate) struct TimesAbove {
 pub struct TimeMark {
     /// A VDL.
     pub lsn: Lsn,
-    /// By the clock of the node that noted it.
+    /// The time, by the clock of the node that recorded it.
     pub at: UnixMillis,
 }
 
@@ -205,13 +206,13 @@ pub struct TimeMark {
 pub struct SegmentStatus {
     /// Bytes of its pages, those that it shares with the segment that it was forked from not among them.
     pub page_bytes: u64,
-    /// How far its chain reaches.
+    /// The segment complete LSN: the end of the segment's gapless chain of records.
     pub scl: Lsn,
     /// The membership that it goes by.
     pub membership: MembershipEpoch,
     /// The VDL and group tail that the segment last learned.
     pub complete: Complete,
-    /// Up to which record its pages have everything.
+    /// The LSN up to which the segment's records are applied to its pages.
     pub coalesced: Lsn,
     /// Whether records are known to exist that it lacks.
     pub lacks_records: bool,
@@ -232,7 +233,7 @@ pub enum SegmentError {
     /// The segment is not on that node.
     #[error("the segment is not here")]
     Elsewhere,
-    /// The segment has not everything that is to be read.
+    /// The segment has not yet received all records that the read needs.
     #[error("the segment is complete only up to {0}")]
     Behind(Lsn),
     /// Versions that old are not kept.

@@ -34,7 +34,7 @@ impl Finder {
         }
     }
 
-    /// A complete LSN that is held, with each group's last record at or below it.
+    /// Finds a durable LSN and holds its page versions. Also returns each group's last record at or below it.
     pub(crate) async fn find(&self) -> Option<(Lsn, BTreeMap<GroupIndex, Lsn>)> {
         let mut known: BTreeMap<GroupIndex, Lsn> = BTreeMap::new();
         let mut answering = BTreeSet::new();

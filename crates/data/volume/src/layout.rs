@@ -34,9 +34,9 @@ pub struct Layout {
 /// One protection group's segments.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupLayout {
-    /// Which copies count.
+    /// The copies that count towards the group's quorums.
     pub membership: Membership,
-    /// Where each of them lies.
+    /// The node that holds each copy.
     pub places: BTreeMap<u32, Place>,
 }
 

@@ -40,8 +40,8 @@ pub trait Pages: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Adds these writes to the log, as one unit and in their order, and says how far the log then reaches. It does not wait
-    /// for disks. With no writes it only marks the point.
+    /// Appends these writes to the log atomically and in order, and returns the log's new end. It does not wait for disks. With
+    /// no writes it only marks a consistency point.
     ///
     /// # Errors
     /// When the volume cannot be written any more.

@@ -17,7 +17,8 @@ use crate::protocol::{GroupIndex, GroupSizes, Lsn, PageId, SegmentId};
 
 /// How long a segment may take before a second one is asked as well.
 const HEDGE_AFTER: Duration = Duration::from_millis(30);
-/// More for each page. A recovery reads large chunks on busy processors, and each hedge would double that work.
+/// Extra delay for each requested page before a read is hedged. A recovery reads large chunks on busy CPUs, and each hedge would
+/// double that work.
 const HEDGE_PER_PAGE: Duration = Duration::from_millis(1);
 /// Longest wait for one segment's answer.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -31,10 +32,10 @@ pub(crate) const PAGES_MAX: usize = 256;
 /// Where in the log to read a group.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ReadPoint {
-    /// Pages as they were here.
+    /// The LSN as of which pages are read.
     pub(crate) at: Lsn,
-    /// The group's last record at or below it. A segment that has it can serve, and is asked for pages as of it: one that has
-    /// not heard of the last recovery may hold void records between the two.
+    /// The group's last record at or below `at`. Pages are requested as of this LSN, from any segment that has it: one that
+    /// missed the last recovery may hold void records between the two.
     pub(crate) need: Lsn,
 }
 
@@ -74,7 +75,7 @@ impl Reading {
         self.layout.read().expect("no holder panics").sizes()
     }
 
-    /// Pages of one group, whole. `can` says which copies are known to be of no use; `point` is asked anew for each try.
+    /// Reads whole pages of one group. `can` says which copies may be asked. `point` is called again for each attempt.
     pub(crate) async fn pages(
         &self,
         group: GroupIndex,

@@ -1,4 +1,4 @@
-//! Finds out what a volume has where nobody can open it: three segments of each group say so together.
+//! Determines a volume's durable state from a read quorum (three segments) of each group, when no writer can open it.
 //!
 //! Each acknowledged record is on four copies of six, so any three have it. Their VDL may be stale: nobody has told them anything
 //! since the writer ended. So they tell what they have, as in a recovery, but without a promise.
@@ -15,8 +15,8 @@ use crate::protocol::{Found, GroupIndex, Lsn, READ_QUORUM, Sealed, find};
 type Answers = BTreeMap<GroupIndex, Vec<Sealed>>;
 
 impl Finder {
-    /// All that was acknowledged, and what else three segments of each group have together. None when they do not answer, or
-    /// somebody completed something meanwhile.
+    /// Determines the log's state from a read quorum of each group. It includes all acknowledged writes, and possibly more. None
+    /// without a quorum, or if the durable LSN advanced meanwhile.
     ///
     /// All answers have to be of segments that were asked when the highest VDL among them was complete already (see
     /// [`find`]): so they are asked twice.

@@ -42,7 +42,7 @@ pub struct VolumeView {
     renewing: AbortHandle,
     /// The read-ahead cache for page-by-page reads; none if pages are read in bulk.
     memory: Option<Memory>,
-    /// Whether its hold ends with it, and does not wait to expire.
+    /// Whether dropping the view releases its retained page versions at once, instead of letting the hold expire.
     releases: bool,
 }
 
@@ -95,7 +95,7 @@ impl VolumeView {
         let deadline = Instant::now() + within;
         let mut bound: Option<Lsn> = None;
         loop {
-            // Each of them is a bound for what was acknowledged before the first.
+            // Keep the lowest bound: each one covers all writes acknowledged before this call began.
             bound = match (bound, finder.reached().await) {
                 (Some(bound), Some(newer)) => Some(bound.min(newer)),
                 (bound, newer) => bound.or(newer),
@@ -252,7 +252,7 @@ impl VolumeView {
         self.at
     }
 
-    /// Goes by another layout: segments that have taken the place of others.
+    /// Updates the placement of the volume's segments, after some were replaced.
     pub fn set_layout(&self, layout: Layout) {
         self.reading.set_layout(layout);
     }

@@ -16,11 +16,11 @@ pub(crate) fn check_host(peer: IpAddr, networks: &[IpNet]) -> Result<(), Refusal
     Err(Refusal::OtherHost(peer))
 }
 
-/// Refuses what a browser sends for a page of another origin. Such a page has no session either; this is the second lock.
+/// Rejects cross-origin browser requests. This is defence in depth, since such a page has no session token either.
 pub(crate) fn check_page(headers: &HeaderMap) -> Result<(), Refusal> {
     let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or("?"));
     let is_own = match (text("sec-fetch-site"), text(header::ORIGIN.as_str())) {
-        // The browser's fetch metadata holds behind a proxy too, which may change `Host`.
+        // Prefer `Sec-Fetch-Site`, which stays valid behind a proxy that rewrites `Host`.
         (Some(site), _) => site == "same-origin",
         (None, Some(origin)) => {
             let host = origin.split_once("://").map(|(_, host)| host);

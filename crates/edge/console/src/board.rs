@@ -21,12 +21,12 @@ struct Part {
 
 type Parts = BTreeMap<String, Arc<Part>>;
 
-/// Cheap to clone.
+/// The latest state that the console shows, shared with all browsers' event streams. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct Board(Arc<watch::Sender<Parts>>);
 
 impl Board {
-    /// Sets a part. Browsers hear of it only if it has changed.
+    /// Updates one keyed part of the console's state. Browsers are notified only if it changed.
     pub fn show(&self, key: &str, value: &impl Serialize) {
         let value = serde_json::to_value(value).expect("parts are plain data");
         self.0.send_if_modified(|parts| {

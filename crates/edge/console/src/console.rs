@@ -30,19 +30,19 @@ use crate::sessions::Sessions;
 use crate::site::{Action, Site};
 
 const PREFIX: &str = "/console/";
-/// Not a cookie: browsers send those to every port of a host, and with other pages' requests.
+/// The header that carries the session token. A cookie would go to every port of the host, and with other pages' requests.
 const SESSION_HEADER: &str = "x-quorate-session";
-/// The page runs only its own files, talks only to its own origin, and is shown in no frame.
+/// The Content-Security-Policy: the page runs only its own files, talks only to its own origin, and is shown in no frame.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 const ENDPOINT: &str = "This is an AWS API endpoint of Quorate. Set AWS_ENDPOINT_URL to its address, and use the aws command line or an SDK.";
 const WATCHERS_MAX: usize = 64;
 const ACTIONS_BYTES_MAX: usize = 16 << 10;
 const SAMPLE_EVERY: Duration = Duration::from_secs(5);
-/// An idle stream checks its session this often, and shows the browser that it lives.
+/// The interval at which an idle event stream rechecks its session and sends the browser a heartbeat.
 const BEAT_EVERY: Duration = Duration::from_secs(2);
 
-/// The action that shows the state of all resources.
+/// The IAM action that a user needs to view the state of all resources.
 pub(crate) const VIEW: &str = "ViewConsole";
 
 /// An access key's id, and its session token.
@@ -61,7 +61,7 @@ pub struct ConsoleConfig {
     pub site: Arc<dyn Site>,
     /// The AWS services that the page calls.
     pub services: Vec<Arc<dyn Service>>,
-    /// A session has the permissions of the access key that opened it, and ends with that key.
+    /// Authorizes requests. A session has the permissions of the access key that opened it, and ends with that key.
     pub gate: Arc<Gate>,
     /// Browsers in these networks are served, besides those on loopback.
     pub networks: Vec<IpNet>,
@@ -73,7 +73,7 @@ pub struct Console(Arc<Shared>);
 
 struct Shared {
     config: ConsoleConfig,
-    /// Each has its key, and how often that had been deactivated when the ticket was issued.
+    /// The sessions, each with its access key and that key's deactivation count when the ticket was issued.
     sessions: Mutex<Sessions<(KeyName, u64)>>,
     history: Mutex<RecentMetrics>,
     board: Board,
@@ -110,7 +110,7 @@ impl Console {
         }
     }
 
-    /// A console that nobody watches costs the region nothing.
+    /// Refreshes the console's state, but only while a browser is watching.
     async fn keep_board(&self) {
         let shared = &self.0;
         loop {
@@ -137,7 +137,7 @@ impl Console {
             .gate
             .directory
             .find(&access_key.0, access_key.1.as_deref());
-        // A key that cannot be found opens nothing.
+        // The fallback is harmless: a session whose key does not exist is rejected on use.
         let deactivations = key.map_or(0, |key| key.deactivations);
         self.sessions()
             .issue((access_key, deactivations), Instant::now())
@@ -186,7 +186,7 @@ impl Console {
     ) -> Result<Response<PageBody>, Refusal> {
         let path = request.uri.path().strip_prefix(PREFIX);
         match check_host(peer.ip(), &self.0.config.networks) {
-            // Health checks and people ask for `/` from anywhere.
+            // Answer `/` with a plain 200 even for other networks, since health checks and people request it from anywhere.
             Err(refusal) if path.is_none() => {
                 let text = PageBody::Whole(format!("{ENDPOINT}\n\n{refusal}\n").into());
                 return Ok(answer(StatusCode::OK, "text/plain; charset=utf-8", text));
@@ -244,7 +244,7 @@ impl Console {
             }
             "aws" => self.call_aws(read(body)?, caller, visit).await,
             "act" => {
-                // A browser that goes away must not stop a fault half way.
+                // Run the action in its own task, so that a browser's disconnect cannot interrupt it halfway.
                 let shared = self.0.clone();
                 let action = read::<Action>(body)?;
                 self.permit(visit, "InjectFault", Effect::Change, &format!("{action:?}"))
@@ -274,7 +274,7 @@ impl Console {
         }
     }
 
-    /// The service's own answer, its refusals included.
+    /// Calls an AWS API for the page, and returns the service's response unchanged, including errors.
     async fn call_aws(
         &self,
         call: AwsCall,

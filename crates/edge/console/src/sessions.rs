@@ -37,7 +37,7 @@ fn digest(token: &str) -> [u8; 32] {
     Sha256::digest(token).into()
 }
 
-/// All tickets and sessions of one gateway. They end with its process.
+/// All tickets and sessions of one gateway. They are kept in memory only.
 #[derive(Default)]
 pub(crate) struct Sessions<K> {
     tickets: Grants<K>,

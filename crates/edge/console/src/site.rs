@@ -28,7 +28,7 @@ pub trait Site: Send + Sync {
     fn metrics(&self, is_interested: bool) -> String;
 }
 
-/// A fault, its end, or a drill.
+/// An operator's action in the console: injecting or ending a fault, or running a drill.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(tag = "on", rename_all = "lowercase", deny_unknown_fields)]
 pub enum Action {
@@ -50,16 +50,16 @@ pub enum Action {
     Link {
         /// The regions.
         ends: [RegionName; 2],
-        /// Whether calls fail.
+        /// Whether the link between the regions is cut.
         cut: bool,
         /// How long each call and each answer takes.
         delay_ms: u64,
     },
     /// A drill of `quorate drill`.
     Drill {
-        /// As on the command line: `multi-az`.
+        /// The drill's name, as on the command line: `multi-az`.
         kind: String,
-        /// As on the command line: `kill-zone`.
+        /// The fault to inject, as on the command line: `kill-zone`.
         fault: String,
     },
 }
@@ -83,6 +83,6 @@ pub enum Verb {
 pub struct LogTail {
     /// The node, and which of its logs.
     pub name: String,
-    /// Oldest first.
+    /// The log's lines, oldest first.
     pub lines: Vec<String>,
 }

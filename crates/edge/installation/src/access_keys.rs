@@ -36,7 +36,7 @@ pub fn chosen(file: Option<&Path>) -> anyhow::Result<Option<Credentials>> {
         (None, [None, None]) => return Ok(None),
         (None, _) => bail!("set both {}, or neither", KEY_VARIABLES.join(" and ")),
     };
-    // Shells and Terraform read these characters as they are.
+    // Allow only characters that need no quoting in shells and Terraform.
     let is_made_of = |text: &str, marks: &str| {
         text.len() <= 128
             && text

@@ -25,7 +25,7 @@ pub(crate) fn certificates(text: &str) -> anyhow::Result<Vec<Vec<u8>>> {
         .collect())
 }
 
-/// Writes the bundle, unless it is there. It is named by its content, so no shell changes the trust of another.
+/// Writes the CA bundle unless it exists. Its name derives from its content, so one shell's bundle never overwrites another's.
 pub fn write(layout: &Layout) -> anyhow::Result<PathBuf> {
     let mut roots = BTreeSet::from_iter(trusted_so_far()?);
     for region in layout.regions() {
@@ -50,7 +50,7 @@ pub fn write(layout: &Layout) -> anyhow::Result<PathBuf> {
 }
 
 fn trusted_so_far() -> anyhow::Result<Vec<Vec<u8>>> {
-    // The variable may name the bundle of a temporary region that is gone.
+    // Ignore a missing file: `AWS_CA_BUNDLE` may still name the bundle of a deleted temporary region.
     if let Some(own) = std::env::var_os("AWS_CA_BUNDLE")
         .map(PathBuf::from)
         .filter(|file| file.is_file())

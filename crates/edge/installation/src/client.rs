@@ -34,17 +34,17 @@ pub struct Call {
 }
 
 impl Call {
-    /// An action of RDS.
+    /// Builds a call to the RDS API.
     pub fn rds(action: &str, parameters: &[(&str, &str)]) -> Call {
         Call::query("rds", "2014-10-31", action, parameters)
     }
 
-    /// An action of ElastiCache.
+    /// Builds a call to the ElastiCache API.
     pub fn caches(action: &str, parameters: &[(&str, &str)]) -> Call {
         Call::query("elasticache", "2015-02-02", action, parameters)
     }
 
-    /// An operation of DynamoDB.
+    /// Builds a call to the DynamoDB API.
     pub fn dynamodb(operation: &str, body: &Value) -> Call {
         Call {
             service: "dynamodb",
@@ -54,7 +54,7 @@ impl Call {
         }
     }
 
-    /// An operation of Application Auto Scaling.
+    /// Builds a call to the Application Auto Scaling API.
     pub fn scaling(operation: &str, body: &Value) -> Call {
         Call {
             service: "application-autoscaling",
@@ -69,7 +69,7 @@ impl Call {
         Call::secrets("GetSecretValue", &serde_json::json!({ "SecretId": arn }))
     }
 
-    /// An operation of Secrets Manager.
+    /// Builds a call to the Secrets Manager API.
     pub fn secrets(operation: &str, body: &Value) -> Call {
         Call {
             service: "secretsmanager",

@@ -22,9 +22,9 @@ use crate::forward::Forward;
 
 const ENDPOINT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 const ENDPOINT_PORTS: (u16, u16) = (15_432, 16_431);
-/// Docker starts a process for each published port, so there are few.
+/// The endpoint port range of a container. It is small, because Docker starts a process for each published port.
 const PUBLISHED_PORTS: (u16, u16) = (15_432, 15_463);
-/// All of 127.0.0.0/8 is this host's, and nodes have the addresses from 127.0.1.0 on.
+/// The default loopback addresses for endpoints that need their own. Nodes use those from 127.0.1.0 on.
 const OWN_ADDRESSES: AddressRange = AddressRange::loopback([127, 77, 0, 0], 24);
 const OWN_ADDRESSES_MAX: usize = 1_024;
 
@@ -44,7 +44,7 @@ pub struct Config {
     pub tls_key: Option<PathBuf>,
     /// Further names of the API, for the region's certificate. `quorate env --tls` uses the first.
     pub tls_names: Vec<String>,
-    /// The time between two of the region's certificates for the API.
+    /// The interval at which the region reissues the API's TLS certificate.
     pub tls_renew_every_ms: u64,
     /// Whether plain HTTP from other hosts is refused.
     pub tls_required: bool,
@@ -52,8 +52,8 @@ pub struct Config {
     pub console_networks: Vec<AddressRange>,
     /// The address that endpoints share while they ask for different ports.
     pub endpoint_address: IpAddr,
-    /// Addresses of this host for endpoints whose port another one has there. Without them they get another port. By
-    /// default those of `OWN_ADDRESSES`, unless `endpoint_address` or `endpoint_ports` say where endpoints are to be.
+    /// Further addresses of this host, for endpoints whose port is already taken at `endpoint_address`. Without any, such
+    /// endpoints get another port. The default is `OWN_ADDRESSES`, unless `endpoint_address` or `endpoint_ports` is set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) endpoint_addresses: Option<Vec<AddressRange>>,
     /// First and last port given to an endpoint when no address has the one asked for.
@@ -102,7 +102,7 @@ pub struct Config {
     pub image_registry: String,
     /// How long a node may act on one renewal of its lease.
     pub(crate) lease_ms: u64,
-    /// The extra time that the catalog's leader waits, for clocks of different rates.
+    /// Extra time that the catalog's leader waits after a lease expires, to allow for clock drift.
     pub(crate) margin_ms: u64,
     /// How long a standby may not answer before the primary goes on alone.
     pub(crate) standby_loss_ms: u64,
@@ -428,7 +428,8 @@ impl Config {
         }
     }
 
-    /// Where browsers may be, besides on loopback. One on this host comes from the API's own address.
+    /// The networks that may reach the console, besides loopback. They include the API's own address, from which a local browser
+    /// connects.
     pub fn console_networks(&self) -> Vec<IpNet> {
         let configured = self.console_networks.iter().map(|range| range.network());
         configured.chain([IpNet::from(self.api.ip())]).collect()

@@ -50,7 +50,7 @@ impl Forward {
 }
 
 impl Config {
-    /// Takes `URL` or `SERVICE=URL`. The key of an endpoint that it replaces does not go to the new one.
+    /// Adds a forwarding rule, given as `URL` or `SERVICE=URL`. It does not inherit the credentials of a rule that it replaces.
     pub fn add_forward(&mut self, option: &str) {
         let (service, url) = option.split_once('=').unwrap_or((DEFAULT, option));
         self.forward.insert(

@@ -89,7 +89,7 @@ pub struct Inviter<'a> {
     pub ca: &'a CertificateAuthority,
     /// Its nodes.
     pub map: &'a RegionMap,
-    /// The generations of their tokens.
+    /// The region's directory, with the current generation of each node's join token.
     pub directory: &'a Directory,
     /// The configuration that all hosts share, or that of any one of them.
     pub config: Option<&'a Path>,
@@ -133,7 +133,7 @@ impl Inviter<'_> {
     }
 }
 
-/// Everything that one host needs. It is a secret.
+/// The identities and configuration that a host needs to join a region. It is a secret.
 #[derive(Serialize, Deserialize)]
 pub struct Invitation {
     node: Identity,
@@ -149,7 +149,7 @@ impl Invitation {
         Ok(BASE64_STANDARD_NO_PAD.encode(compressor.compress(&serde_json::to_vec(self)?)?))
     }
 
-    /// As a join token, which `quorate node` accepts too.
+    /// Converts the invitation into a join token, which `quorate node` accepts too.
     pub fn into_token(mut self) -> Identity {
         self.node.host = Some(Box::new(HostSetup {
             gateway: self.gateway,
@@ -193,7 +193,7 @@ impl Invitation {
             known.generation < self.node.generation && known.root_pem() == self.node.root_pem()
         });
         if is_newer {
-            // The node's last, so that an interrupted renewal can be repeated.
+            // Save the node's identity last, so that an interrupted renewal can be repeated.
             self.gateway
                 .save(&layout.gateway_identity(&self.node.map.region))?;
             self.node.save(&file)?;

@@ -75,9 +75,9 @@ pub struct Running {
 }
 
 impl Running {
-    /// Whether the process still runs: the file outlives it.
+    /// Whether the recorded process is still running. Its record stays on disk after it exits.
     pub fn is_alive(&self) -> bool {
-        // After a restart of the machine another program may have its number.
+        // Also check the API port: after a reboot, another program may have this PID.
         i32::try_from(self.pid).is_ok_and(crate::processes::runs)
             && TcpStream::connect_timeout(&self.api, Duration::from_secs(1)).is_ok()
     }
@@ -107,7 +107,7 @@ impl Layout {
         self.root.join("up.lock")
     }
 
-    /// Only one `up` or recovery works on a folder: the lock ends with the process.
+    /// Locks the data folder, so that only one `up` or recovery works on it. The lock ends with the process.
     pub fn take_lock(&self) -> anyhow::Result<Flock<std::fs::File>> {
         let file = std::fs::OpenOptions::new()
             .create(true)

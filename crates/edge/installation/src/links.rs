@@ -45,7 +45,7 @@ pub async fn link_all(layout: &Layout, regions: &[GatewayRegion]) -> anyhow::Res
     Ok(())
 }
 
-/// Lets a region call the one that has made this identity for it. A cut or a delay stays.
+/// Lets the region `from` call the region that issued `identity`. An injected cut or delay on the link is kept.
 pub async fn link(from: &GatewayRegion, identity: &Identity) -> anyhow::Result<()> {
     let own = from.name();
     let to = &identity.map.region;

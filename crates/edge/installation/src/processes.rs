@@ -66,12 +66,13 @@ pub fn signal_family(root: i32, signal: Signal) {
 
 /// Kills a process and all below it, and waits until they are gone.
 pub fn kill_family(root: i32) -> bool {
-    /// The root may wait for the files of a mount that is stopped.
+    /// How long to wait for the top process to die before killing its children. It may be blocked on a stopped FUSE mount.
     const ROOT_WAIT: Duration = Duration::from_millis(100);
     let members = family(root);
-    // As on a host that dies, no process gets to react to another's end.
+    // Stop all processes first, so that none reacts to another's death, as when a host loses power.
     members.iter().for_each(|pid| send(*pid, Signal::SIGSTOP));
-    // The kernel closes a process's sockets after it has freed its memory. Hundreds of others must not delay that.
+    // Kill the top process first, so that its sockets close promptly. The kernel closes them after freeing its memory, which
+    // hundreds of dying children would delay.
     send(root, Signal::SIGKILL);
     let began = Instant::now();
     let has_threads =
@@ -116,7 +117,7 @@ pub fn engines_below(node: i32) -> Vec<EngineProcess> {
         .collect()
 }
 
-/// Where the data of the server lies that has this command line, as `quorate-engines` starts servers.
+/// Extracts a server's data folder from its command line, as `quorate-engines` builds it.
 fn data_of(args: &[&str]) -> Option<PathBuf> {
     let (program, args) = args.split_first()?;
     if program.ends_with("/postgres") {

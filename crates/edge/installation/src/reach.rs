@@ -72,7 +72,7 @@ pub fn voters(map: &RegionMap) -> Vec<Voter> {
         .collect()
 }
 
-/// Has a process keep beside its identity what it learns of the region's directory.
+/// Makes the RPC client cache the region's directory of nodes in `folder`, beside the process's identity.
 pub fn keep_directory(caller: &Caller, folder: &Path) -> anyhow::Result<()> {
     let file = folder.join("directory");
     caller

@@ -116,7 +116,7 @@ pub fn make_open_folder(folder: &Path) -> anyhow::Result<()> {
     make_open_dir(folder).with_context(|| format!("cannot create the folder {}", folder.display()))
 }
 
-/// Makes a folder for this account alone. One that is there and lets others in does so no more.
+/// Creates a folder that only this account can access, or restricts an existing one.
 pub fn make_own_folder(folder: &Path) -> anyhow::Result<()> {
     let make = || {
         make_open_dir(folder)?;

@@ -26,7 +26,8 @@ fn temporary_folders() -> impl Iterator<Item = Layout> {
     (1..=TEMPORARY_MAX).flat_map(move |number| Layout::new(Some(name(number))))
 }
 
-/// Others can make folders and links under such a name, too.
+/// Whether a path is a real folder that this user owns. Other users can plant folders or symlinks under the predictable temporary
+/// names.
 fn is_own(folder: &Path) -> bool {
     fs::symlink_metadata(folder)
         .is_ok_and(|found| found.is_dir() && found.uid() == Uid::effective().as_raw())
@@ -87,7 +88,7 @@ pub fn remove_temporary(layout: &Layout) -> anyhow::Result<()> {
     }
 }
 
-/// Refuses a folder of the other mode, and marks a new one for test mode.
+/// Refuses a test mode folder in normal mode, and the reverse. Marks a new folder that is used in test mode.
 pub fn claim(layout: &Layout, is_for_tests: bool) -> anyhow::Result<()> {
     let mark = layout.root().join(MARK);
     let name = layout.root().display();

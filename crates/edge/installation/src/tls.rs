@@ -14,14 +14,14 @@ use quorate_region::api_certificate::{ApiCertificate, is_signable};
 use crate::config::Config;
 
 const NAMES_MAX: usize = 64;
-/// A third of the time for which the region's certificates are valid.
+/// The longest allowed renewal interval: a third of the validity of the region's certificates.
 const RENEW_EVERY_MS_MAX: u64 = 30 * 86_400_000;
 
 /// A gateway's TLS settings, for the commands that do not read its configuration.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TlsOffer {
-    /// The name under which clients verify it, if not its address.
+    /// The name under which clients verify the gateway, if not its address.
     pub host: Option<String>,
     /// The operator's certificate.
     pub files: Option<CertificateFiles>,
@@ -66,7 +66,7 @@ pub(crate) fn read_pem(file: &Path) -> anyhow::Result<String> {
 }
 
 impl CertificateFiles {
-    /// Installs the files' content, unless it is that of `in_use`, and returns it.
+    /// Loads the certificate files into the listener unless their content equals `in_use`. Returns that content.
     pub fn install(
         &self,
         door: &DoorTls,

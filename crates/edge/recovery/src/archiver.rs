@@ -28,11 +28,12 @@ use crate::services::lasting;
 const FLUSH: &str = "recovery.flush";
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 const COPY_EVERY: Duration = Duration::from_secs(2);
-/// The pace until the history is confirmed: backups of tables wait for that.
+/// The polling interval until this node has confirmed that the archive matches the catalog's history. Table backups wait for
+/// that.
 const CHECK_EVERY: Duration = Duration::from_millis(500);
-/// A failure that passes sooner, as in an election, is not reported.
+/// How long the catalog's backup must keep failing before it is reported, so that an election causes no warning.
 const FAILING_MAX: Duration = Duration::from_secs(10);
-/// A reader falls back on an older copy if the newest is damaged.
+/// The number of catalog backups kept. A restore falls back on an older one if the newest is damaged.
 const COPIES_KEPT: usize = 5;
 
 /// Time between two checks that the archive still has the history, where no copy is due.
@@ -54,16 +55,17 @@ pub struct CatalogArchiver {
 
 #[derive(Default)]
 struct State {
-    /// The history whose newest copy this process has found to be its own.
+    /// The id of the archive history whose newest catalog backup this process has verified as this region's own.
     confirmed: Option<u32>,
     /// The catalog as this process last stored it.
     stored: Draft,
     checked_at: Option<Instant>,
-    /// Whether the archive was empty, or older than the catalog, at that check.
+    /// Whether the archive was empty, or older than the catalog, at the last check.
     lacks_history: bool,
-    /// How many copies that check found.
+    /// The number of catalog backups that the last check of the archive found.
     listed: usize,
-    /// Whether copies have vanished since the last audit. A copy that was on its way hides an emptied archive from `lacks_history`.
+    /// Whether catalog backups have vanished since the last audit. `lacks_history` misses an emptied archive if a backup was
+    /// being stored at the time.
     has_lost_copies: bool,
 }
 
@@ -79,7 +81,8 @@ struct Writers {
 }
 
 impl CatalogArchiver {
-    /// From here on, `archive` removes nothing until `run` has confirmed the history.
+    /// Creates the archiver. It blocks deletions from `archive` until `run` has confirmed that the archive matches the catalog's
+    /// history.
     pub fn new(
         identity: &Identity,
         catalog: Catalog,
@@ -100,7 +103,7 @@ impl CatalogArchiver {
         })
     }
 
-    /// Answers [`flush`].
+    /// Registers the RPC handler for [`flush`].
     pub fn route(self: &Arc<Self>, router: &mut Router) {
         let archiver = self.clone();
         router.on(FLUSH, move |_, (): ()| {
@@ -109,7 +112,7 @@ impl CatalogArchiver {
         });
     }
 
-    /// Works until the future is dropped. The node's session carries what an operator should know.
+    /// Backs up the catalog until the future is dropped. Warnings for the operator go into the node's session.
     pub async fn run(self: Arc<Self>, lease: Lease) {
         tokio::join!(self.copy_regularly(&lease), self.audit_regularly(&lease));
     }
@@ -153,7 +156,7 @@ impl CatalogArchiver {
         Ok(())
     }
 
-    /// None unless this node leads.
+    /// The state of the nodes that write to the archive. None unless this node leads the catalog.
     fn writers(&self) -> Option<Writers> {
         let sessions = self.voter.as_ref()?.sessions().ok()?;
         let all = || sessions.sessions.iter();
@@ -243,7 +246,8 @@ impl CatalogArchiver {
         if !is_due && is_recent && state.confirmed == Some(seen.id) {
             return Ok(());
         }
-        // In this order: the record then knows of every copy of its own that was listed.
+        // List the archive before reading the catalog, so that the history record knows every listed backup that this region
+        // wrote.
         let copies = self
             .archive
             .list(Some(&folder_of(&self.region, &seen)?))
@@ -265,7 +269,8 @@ impl CatalogArchiver {
         state.lacks_history = copies.last() < previous.as_ref();
         if state.lacks_history {
             state.confirmed = None;
-            // One host that has not mounted the archive must not cost the region its backups.
+            // Start over only if all nodes lack the history: one host with an unmounted archive must not invalidate the region's
+            // backups.
             ensure!(
                 self.writers()
                     .is_some_and(|writers| writers.with_history.is_empty()),
@@ -282,7 +287,7 @@ impl CatalogArchiver {
                 .fork(history, "the archive has a later state of this region")
                 .await;
         }
-        // Before the copy: an archive that is full must still let old backups go.
+        // Confirm ownership before storing the backup, so that expired backups can be deleted even from a full archive.
         state.confirmed = Some(history.id);
         if !is_due {
             return Ok(());
@@ -328,7 +333,7 @@ impl CatalogArchiver {
         Ok(())
     }
 
-    /// Stores the next copy, or the one that was noted and never stored. Returns what is in it.
+    /// Stores the next catalog backup, or one that was announced but never stored. Returns its content.
     async fn store(
         &self,
         stored: Option<Stored<ArchiveHistory>>,

@@ -26,7 +26,7 @@ struct MissingBackup {
     kind: String,
     resource: String,
     since: UnixMillis,
-    /// None for a log, which cannot be put back.
+    /// The withdrawn backup's records, kept in case its objects return. None for an archived log, which cannot be reinstated.
     set_aside: Option<SetAside>,
 }
 
@@ -43,7 +43,8 @@ impl Record for MissingBackup {
     const VERSION: u32 = 1;
 }
 
-/// The manifest, and the first and last object of each folder. A log has thousands, and the scrub reads the others.
+/// The objects to spot-check: the manifest, and the first and last of each folder. A log has thousands, and the scrub reads the
+/// rest.
 fn sample(objects: &Objects) -> BTreeSet<&String> {
     fn folder(name: &str) -> Option<&str> {
         name.rsplit_once('/').map(|(folder, _)| folder)
@@ -67,7 +68,7 @@ pub(crate) async fn find_missing(
         for name in sample(&backup.objects) {
             match archive.mark_of(&name.parse()?).await {
                 Err(ArchiveError::NotFound { .. }) => drop(missing.insert(name.clone())),
-                // The scrub reports damage.
+                // A corrupt object does not count as missing here: the scrub reports it.
                 Ok(_) | Err(ArchiveError::Corrupt { .. }) => {}
                 Err(error) => return Err(error.into()),
             }

@@ -27,7 +27,7 @@ const COMPRESSION_LEVEL: i32 = 1;
 pub struct CatalogCopy {
     /// The region.
     pub region: RegionName,
-    /// Its history.
+    /// The id of the catalog's history. Each disaster recovery starts a new one.
     pub history: String,
     /// When that history began.
     pub since: UnixMillis,
@@ -47,7 +47,7 @@ pub(crate) fn folder_of(
     format!("{ROOT}/{region}/{:08x}", history.id).parse()
 }
 
-/// The name of the copy that a history has noted last. Names are ordered as their numbers are.
+/// The object name of a history's latest announced catalog backup. Names sort by backup number.
 pub(crate) fn name_of(
     region: &RegionName,
     history: &ArchiveHistory,
@@ -85,7 +85,7 @@ impl CatalogCopy {
         Ok(postcard::to_extend(&copy, HEAD.to_vec())?)
     }
 
-    /// None if the copy is damaged or gone.
+    /// Downloads a catalog backup. None if it is corrupt or missing.
     pub(crate) async fn fetch(
         archive: &Archive,
         name: &ObjectName,
@@ -123,7 +123,7 @@ impl CatalogCopy {
                     continue 'histories;
                 }
             }
-            // An older history must not pass for the newest.
+            // Fail instead of skipping this history, or an older one would be mistaken for the newest.
             bail!(
                 "`{}` and all copies beside it are damaged. Move their folder away to use another history",
                 history[0]

@@ -72,7 +72,7 @@ impl Keys for RegionKeys {
     }
 }
 
-/// The keys of the objects of those regions whose copies the operator's key decrypts.
+/// Collects the archive's encryption keys from each catalog backup that the operator's key decrypts.
 pub fn keys_of_copies(copies: &[CatalogCopy], key: &Key) -> anyhow::Result<Vec<Key>> {
     let mut keys = Vec::new();
     for copy in copies.iter().filter(|copy| copy.opens_with(key)) {
@@ -112,7 +112,7 @@ pub async fn encrypt_old_backups(archive: Archive, voter: Arc<Replica>, lease: L
             settled_at = revision.filter(|_| matches!(result, Ok(true)));
             failures = if result.is_err() { failures + 1 } else { 0 };
             match result {
-                // One failure may be a backup that has just expired.
+                // Warn only on repeated failures: a single one may come from a backup that has just expired.
                 Err(why) if failures > 1 => lease.warn(
                     SUBJECT,
                     Some(format!(
@@ -126,7 +126,7 @@ pub async fn encrypt_old_backups(archive: Archive, voter: Arc<Replica>, lease: L
     }
 }
 
-/// Whether nothing was left to do.
+/// Makes one pass of encrypting old backups. True if nothing was left to encrypt.
 async fn pass(archive: &Archive, catalog: &Catalog, lease: &Lease) -> anyhow::Result<bool> {
     let seen = Draft::of(catalog.view());
     let key = RegionKeys(catalog.view().clone()).current()?;
@@ -152,7 +152,7 @@ async fn pass(archive: &Archive, catalog: &Catalog, lease: &Lease) -> anyhow::Re
             }
         };
     }
-    // The chains of one log have one identity.
+    // Several log chains share one backup id, which counts as encrypted only if all of them are.
     ciphered.0.retain(|id| !open.contains(id));
     if ciphered != before {
         catalog
@@ -167,7 +167,7 @@ async fn pass(archive: &Archive, catalog: &Catalog, lease: &Lease) -> anyhow::Re
     failure.map_or(Ok(open.is_empty()), Err)
 }
 
-/// A snapshot's name may be used again, so its time belongs to it.
+/// A unique id for a backup. It includes the time, because a snapshot's name can be reused.
 fn identity_of(Listed { kind, backup, .. }: &Listed) -> String {
     let taken_at = if backup.earliest == backup.latest {
         backup.latest.0

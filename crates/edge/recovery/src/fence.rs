@@ -8,10 +8,11 @@ use quorate_region::{
     CertificateAuthority, Directory, Identity, KnownDirectory, PeerRole, RegionMap,
 };
 
-/// The lost catalog may have gone further than the copy that is left. Versions and generations jump past whatever it reached.
+/// How far a recovery advances versions and token generations, to get past any that the lost catalog reached after its last
+/// surviving copy.
 pub(crate) const GAP: u32 = 1_000;
 
-/// Refuses all tokens that these nodes and their hosts' gateways have had.
+/// Revokes all earlier join tokens of these nodes and of their hosts' gateways.
 pub(crate) fn shut_out<'a>(
     directory: &mut Directory,
     nodes: impl IntoIterator<Item = &'a NodeId>,
@@ -24,7 +25,7 @@ pub(crate) fn shut_out<'a>(
     }
 }
 
-/// The directory that a process keeps in its folder, and goes by before it reaches the catalog.
+/// Reads the cached directory of nodes, which a process uses until it reaches the catalog.
 pub(crate) fn directory_in(folder: &Path) -> std::io::Result<KnownDirectory> {
     let known = KnownDirectory::default();
     known.keep_in(folder.join("directory"))?;

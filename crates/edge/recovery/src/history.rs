@@ -12,16 +12,16 @@ use crate::services::SERVICES;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ArchiveHistory {
-    /// Names its folder of copies, and marks its objects.
+    /// The history's id. It names the folder of catalog backups, and marks the archive objects that this history writes.
     pub(crate) id: u32,
     pub(crate) since: UnixMillis,
-    /// The marks of the objects that it may remove.
+    /// The writer ids of the archive objects that this history may delete.
     pub(crate) owns: BTreeSet<Option<u32>>,
-    /// The marks of the histories that it came from.
+    /// The writer ids of this history's ancestors.
     inherited: BTreeSet<Option<u32>>,
-    /// The number of its newest copy, noted before that is stored.
+    /// The number of the newest catalog backup, recorded before that backup is stored.
     pub(crate) copy: u64,
-    /// A random number in that copy, which tells it from another region's copy of the same number.
+    /// A random number stored in the newest catalog backup, to tell it from another region's backup of the same number.
     pub(crate) token: u64,
 }
 
@@ -33,8 +33,8 @@ impl Record for ArchiveHistory {
 impl ArchiveHistory {
     pub(crate) const ID: &'static str = "current";
 
-    /// The history of a catalog without such a record. It follows from the root certificate, so that an older release's data
-    /// folder finds the copies that were written after it.
+    /// The initial history, for a catalog without a history record. Its id derives from the root certificate, so that an older
+    /// release's data folder finds the copies that were written after it.
     pub(crate) fn first(root_pem: &str) -> ArchiveHistory {
         let digest = Sha256::digest(root_pem);
         let id = u32::from_be_bytes(*digest.first_chunk().expect("SHA-256 has 32 bytes"));
@@ -48,7 +48,7 @@ impl ArchiveHistory {
         }
     }
 
-    /// Has `catalog` leave this history for a new one. That owns this one's objects only if this one `is_over` for certain.
+    /// Starts a new history in `catalog`. It may delete the old history's archive objects only if that one `is_over` for certain.
     pub(crate) fn fork(&self, catalog: &mut Draft, is_over: bool) -> Result<(), CatalogError> {
         let id = rand::random();
         let now = UnixMillis::now();
@@ -75,7 +75,7 @@ impl ArchiveHistory {
         })
     }
 
-    /// Whether it reads objects that it may not remove.
+    /// Whether this history uses ancestors' archive objects that it may not delete.
     pub(crate) fn borrows(&self) -> bool {
         !self.inherited.is_subset(&self.owns)
     }
@@ -102,7 +102,7 @@ mod tests {
     use super::*;
     use crate::copy::tests::history;
 
-    /// Stored copies depend on it. SHA-256 of `abc` is the first example of FIPS 180.
+    /// Stored catalog backups depend on this naming. SHA-256 of `abc` is the first example of FIPS 180.
     #[test]
     fn the_first_history_is_named_by_the_root_certificate_and_owns_unmarked_objects() {
         let first = ArchiveHistory::first("abc");

@@ -51,7 +51,7 @@ impl ArchiveEncryption {
     }
 }
 
-/// The secrets of the folder that a region was made in.
+/// The secrets that only a region's founding host has: its CA and its first access key.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Office {
     pub(crate) ca: CertificateAuthority,
@@ -101,7 +101,7 @@ pub fn read_key(path: &Path) -> anyhow::Result<Key> {
 pub async fn protect(layout: &Layout, region: &GatewayRegion) -> anyhow::Result<()> {
     let office = Office {
         ca: load_ca(layout, region.name())?,
-        // Only `up` makes a first access key.
+        // The first access key may be missing, since only `up` creates one.
         credentials: layout.credentials().ok(),
     };
     let path = layout.archive_key();
@@ -146,7 +146,7 @@ pub async fn protect(layout: &Layout, region: &GatewayRegion) -> anyhow::Result<
     Ok(())
 }
 
-/// Keeps other accounts from the data folder's key: a copy that was put back may let them read it.
+/// Makes the archive key file private to its owner. A file restored from a backup may have looser permissions.
 pub fn close_key(layout: &Layout) -> anyhow::Result<()> {
     let path = layout.archive_key();
     let closed = match path.metadata() {
@@ -162,9 +162,9 @@ pub fn close_key(layout: &Layout) -> anyhow::Result<()> {
 /// Whether a region has a key, and where.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeyState {
-    /// It has none, so its catalog is not backed up.
+    /// The region has no archive key, so its catalog is not backed up.
     None,
-    /// The data folder has it.
+    /// The data folder has the region's archive key.
     Here,
     /// The data folder has no key file.
     Elsewhere,

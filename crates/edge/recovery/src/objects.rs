@@ -16,7 +16,7 @@ use crate::services::{Listed, Service};
 
 const PROBES_AT_ONCE: usize = 32;
 
-/// All names, with the manifest last.
+/// The names of all of a backup's objects, with the manifest last.
 pub(crate) async fn names(
     archive: &Archive,
     service: Service,
@@ -100,7 +100,7 @@ pub async fn fetch_backup(
                 to.store_scratch(&name, &from.fetch_scratch(&name, scratch, None).await?)
                     .await?;
             }
-            // An earlier attempt stored it, or both regions share the archive.
+            // The object already exists: an earlier attempt copied it, or both regions share the archive.
             there => ensure!(
                 there?.is_some(),
                 "an older release wrote `{name}` into this same archive, and this region would take it for its own. \

@@ -67,7 +67,7 @@ pub struct Restoration {
     pub as_of: UnixMillis,
     /// Whether its nodes run on this machine.
     pub is_local: bool,
-    /// Whether they run in `quorate host`. Only the first is laid out then, and the others join it.
+    /// Whether the nodes run under `quorate host`. Then only the first host is set up, and the others join it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_hosts: bool,
     /// Its resources.
@@ -239,7 +239,8 @@ impl Plan {
             .map(|node| (node.id.clone(), node.address))
             .collect();
         catalog.put(DIRECTORY_ID, &directory);
-        // Those that stay are overwritten by their nodes. Until then they keep a copy of this catalog restorable.
+        // Delete only the records of nodes that are gone. The others keep a backup of this catalog restorable until their nodes
+        // rewrite them.
         for gone in former.iter().filter(|node| map.node(node).is_none()) {
             catalog.discard::<NodeRecord>(gone.as_str());
         }

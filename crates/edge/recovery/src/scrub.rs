@@ -11,9 +11,9 @@ use quorate_control::{CatalogError, Draft, Lease, Replica};
 use crate::objects::names;
 use crate::services::{Listed, listed};
 
-/// Each round reads one object in so many: reading a bucket costs money.
+/// Scrub rounds needed to read every object once. Each reads only a share, because reading a bucket costs money.
 const ROUNDS_FOR_ALL: u64 = 30;
-/// A node that restarts every day still gets to it.
+/// Maximum delay before the first scrub, so that even a node that restarts daily runs one.
 const FIRST_ROUND_AFTER: Duration = Duration::from_secs(3_600);
 
 /// Checks a share of the backups' objects every so often, while `voter` leads. Works until the future is dropped.
@@ -48,7 +48,7 @@ pub async fn scrub_archive(archive: Archive, voter: Arc<Replica>, lease: Lease, 
 struct Scrub {
     archive: Archive,
     round: u64,
-    /// Objects that are read in every round.
+    /// Objects found damaged, which every round checks again.
     damaged: BTreeSet<ObjectName>,
     /// Objects that this round has read: snapshots share them.
     whole: BTreeSet<ObjectName>,
@@ -57,7 +57,7 @@ struct Scrub {
 impl Scrub {
     async fn round(&mut self, voter: &Arc<Replica>) -> Result<Option<String>, CatalogError> {
         let mut found = Vec::new();
-        // The second pass lacks the backups that have expired during the first.
+        // Check twice: a backup that expired during the first pass looks damaged, but is no longer listed in the second.
         for _ in 0..2 {
             found.clear();
             for backup in listed(&Draft::of(voter.catalog().view()))? {

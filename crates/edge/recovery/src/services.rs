@@ -18,7 +18,8 @@ pub(crate) const SERVICES: [Service; 4] = [
     &quorate_elasticache::recovery::Caches,
 ];
 
-/// Local tables that no hook names. A restored region must not go on with a fault, nor speak to its original's neighbours.
+/// Catalog tables that are not backed up, besides those that services list. A restored region must not resume an injected fault,
+/// nor contact the original's linked regions.
 const LOCAL_TABLES: [&str; 15] = [
     DiskStamp::TABLE,
     AwaitedNodes::TABLE,
@@ -74,7 +75,7 @@ impl Outlook {
     }
 }
 
-/// Takes one step for each service, and gathers the fates.
+/// Runs one recovery step for each service, and collects the expected outcome of each resource.
 pub(crate) fn outlooks(
     mut step: impl FnMut(Service) -> Result<Vec<Fate>, CatalogError>,
 ) -> Result<Vec<Outlook>, CatalogError> {

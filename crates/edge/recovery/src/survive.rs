@@ -88,7 +88,7 @@ impl Survival {
                 shut_out(&mut plan.directory, &plan.lost, GAP);
                 catalog.put(DIRECTORY_ID, &plan.directory);
             }
-            // The catalog's directory must outrank this host's.
+            // Use a smaller version jump on a host without the voter, so that the catalog's directory supersedes this one.
             None => shut_out(&mut plan.directory, &plan.lost, GAP / 100),
         }
         Ok(plan)
@@ -122,7 +122,7 @@ impl Survival {
         })?;
         ensure!(!catalog.list::<NodeRecord>()?.is_empty(), lacks);
         self.learn(catalog.read(DIRECTORY_ID)?.unwrap_or_default());
-        // This zone may be behind the archive.
+        // Start a new history: the surviving zone's catalog may be older than the backups in the archive.
         let history = catalog
             .read(ArchiveHistory::ID)?
             .unwrap_or_else(|| ArchiveHistory::first(identity.root_pem()));

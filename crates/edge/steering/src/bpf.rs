@@ -68,7 +68,7 @@ struct LinkCreate {
     flags: u32,
 }
 
-/// An address as the program makes it from a packet: IP in the order of the network, port in the host's.
+/// The BPF map's key: an IP address in network byte order, and a port in host byte order.
 #[repr(C)]
 struct Key {
     ip: [u8; 4],
@@ -203,7 +203,7 @@ pub(super) fn load_program(map: BorrowedFd<'_>) -> io::Result<OwnedFd> {
         log: 0,
         kernel_version: 0,
         flags: 0,
-        // Ends with a zero.
+        // The name must be NUL-terminated.
         name: *b"quorate_steers\0\0",
         interface: 0,
         attach_type: ATTACH_SK_LOOKUP,
@@ -222,7 +222,7 @@ pub(super) fn attach(program: BorrowedFd<'_>, network: BorrowedFd<'_>) -> io::Re
     make(LINK_CREATE, attributes)
 }
 
-/// `value` is None where the command has none.
+/// Runs a `bpf(2)` command on one map element. `value` is None for commands that take no value.
 fn element(map: BorrowedFd<'_>, key: &Key, value: Option<&mut u64>) -> MapElement {
     MapElement {
         map: raw(map),

@@ -23,10 +23,10 @@ use std::time::Duration;
 pub use listener::find_listener;
 pub use sockets::{Connection, Owner, connections, cut};
 
-/// How long the trial at the start waits for what the kernel does at once.
+/// Timeout for each step of the startup self-test, which normally completes at once.
 const TRIAL: Duration = Duration::from_secs(2);
 
-/// The program and its map, for the network that this process was in at the start.
+/// The BPF program and map that steer connections, in the network namespace where this process started.
 #[derive(Debug)]
 pub struct Steering {
     map: OwnedFd,
@@ -75,7 +75,7 @@ impl Steering {
         bpf::has(self.map.as_fd(), at)
     }
 
-    /// A connection to one listener has to reach the other, and to end when it is cut.
+    /// Self-test: a connection to one listener must be steered to another, and must end when it is cut.
     fn try_out(&self) -> io::Result<()> {
         let passed_by = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let server = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;

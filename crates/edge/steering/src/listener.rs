@@ -38,7 +38,7 @@ pub fn find_listener(at: SocketAddrV4) -> io::Result<Option<OwnedFd>> {
         .unwrap_or_else(std::sync::PoisonError::into_inner);
     pids.sort_unstable();
     seen.retain(|pid, _| pids.binary_search(pid).is_ok());
-    // First the process that had it, then those never read. Newer ones go first: the server has often just started.
+    // Search the socket's last known owner first, then unscanned processes, newest first: the server has often just started.
     pids.reverse();
     pids.sort_by_cached_key(|pid| match seen.get(pid) {
         Some(sockets) if sockets.contains_key(&inode) => 0,
@@ -55,7 +55,7 @@ pub fn find_listener(at: SocketAddrV4) -> io::Result<Option<OwnedFd>> {
         };
         let process = pidfd_open(pid, PidfdFlags::empty())?;
         let socket = pidfd_getfd(&process, descriptor, PidfdGetfdFlags::empty())?;
-        // The process may have closed it meanwhile, and have something else there.
+        // Verify the inode: the process may have closed the descriptor and reused its number.
         let is_it = sockets::inode_of(&socket)? == inode;
         return Ok(is_it.then_some(socket));
     }

@@ -11,7 +11,7 @@ use quorate_steering::{Owner, Steering, connections, cut, find_listener};
 
 const DEADLINE: Duration = Duration::from_secs(10);
 
-/// None where this process may not steer: then it is told so, and there is nothing more to see.
+/// Starts connection steering. None if this process lacks the privileges, in which case the test is skipped.
 fn steering() -> Option<Steering> {
     match Steering::start() {
         Ok(steering) => Some(steering),
@@ -85,7 +85,7 @@ fn a_connection_is_cut_whatever_its_server_does() {
     let (server, _) = listen();
     steering.lead(at, server.as_fd()).unwrap();
     let mut clients = [connect(at), connect(at)];
-    // One is taken, and its server does nothing; one waits to be taken.
+    // One connection is accepted but ignored by its server, and another is still in the accept queue.
     let _taken = server.accept().unwrap();
     let standing = connections(at).unwrap();
     assert_eq!(standing.len(), 2);

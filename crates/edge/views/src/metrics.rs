@@ -112,7 +112,7 @@ impl Metrics {
             .insert(region.clone(), newest);
     }
 
-    /// Takes new figures in. Better none than old ones.
+    /// Stores a region's latest samples and status. Without a new status, the old one is removed instead of served stale.
     fn take(&self, region: &RegionName, samples: Samples, status: Option<RegionStatus>) {
         let health = self.health.lock();
         health

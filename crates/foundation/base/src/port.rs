@@ -14,7 +14,7 @@ pub fn reserve_loopback_port() -> io::Result<SocketAddr> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     let address = listener.local_addr()?;
     let client = TcpStream::connect(address)?;
-    // The side that closes first is the one that waits.
+    // Close the server side first, so that its port is the one left in TIME_WAIT.
     drop(listener.accept()?);
     drop(client);
     Ok(address)
@@ -28,7 +28,7 @@ mod tests {
 
     #[test]
     fn a_reserved_port_is_given_out_once_and_a_server_can_take_it() {
-        // Without the reservation, some of so many come twice.
+        // Without the reservation, this many calls would return some port twice.
         let reserve = |_| reserve_loopback_port().unwrap();
         let addresses: BTreeSet<SocketAddr> = (0..500).map(reserve).collect();
         assert_eq!(addresses.len(), 500);

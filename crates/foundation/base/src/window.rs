@@ -32,8 +32,8 @@ impl TryFrom<u64> for WindowHour {
 }
 
 impl WindowHour {
-    /// Both windows of a new resource. One that was not asked for lasts `minutes`, and moves to a later hour if the other is
-    /// in its way.
+    /// Chooses a new resource's backup and maintenance windows. An unspecified one lasts `minutes`, and moves to a later hour if
+    /// it would overlap the other.
     #[must_use]
     pub fn windows(
         self,
@@ -70,11 +70,11 @@ impl WindowHour {
 /// Why a pair of backup and maintenance windows is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WindowFault {
-    /// The daily one has another form, or is too short.
+    /// The daily backup window is malformed or too short.
     Daily,
-    /// The weekly one has another form, or is too short.
+    /// The weekly maintenance window is malformed or too short.
     Weekly,
-    /// They overlap on some day.
+    /// The backup and maintenance windows overlap on some day.
     Overlap,
 }
 

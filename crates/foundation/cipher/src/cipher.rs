@@ -20,7 +20,7 @@ pub const TRAILER_BYTES: usize = 32;
 const FORMAT: u8 = 0xe5;
 const SALT_END: usize = 13;
 const COUNTER_END: usize = 16;
-/// A store has one salt for each start, and for each 16 million messages.
+/// Maximum cached AES keys, one for each salt. A store uses a new salt at each start, and after every 16 million messages.
 const CACHED_KEYS_MAX: usize = 4_096;
 
 pub(crate) type Trailer = [u8; TRAILER_BYTES];
@@ -223,7 +223,7 @@ mod tests {
         assert_ne!(first[TRAILER_BYTES..], again[TRAILER_BYTES..]);
     }
 
-    /// OpenSSL made these bytes from the description above.
+    /// The test vector was generated with OpenSSL, from the format in the module's description.
     #[test]
     fn the_format_stays() {
         let encrypted = hex::decode(

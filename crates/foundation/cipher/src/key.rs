@@ -44,7 +44,7 @@ impl Key {
         Key(rand::random())
     }
 
-    /// A key for one purpose, which tells nothing of this one.
+    /// Derives a subkey for one purpose. The subkey reveals nothing about this key.
     #[must_use]
     pub fn derive(&self, purpose: &[u8]) -> Key {
         let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &self.0), purpose);
@@ -103,7 +103,7 @@ impl From<EncryptionError> for std::io::Error {
 impl FromStr for Key {
     type Err = EncryptionError;
 
-    /// Takes the text of a key file, with whatever an editor has put around it.
+    /// Parses the text of a key file, ignoring surrounding white space that an editor may have added.
     fn from_str(text: &str) -> Result<Key, EncryptionError> {
         let digits = text
             .trim_start_matches('\u{feff}')

@@ -20,7 +20,7 @@ pub struct EncryptionMark {
 }
 
 impl EncryptionMark {
-    /// Marks a folder, which is made if it is missing. An empty one is complete at once.
+    /// Opens or creates a folder's encryption marker, and the folder if it is missing. An empty folder counts as fully encrypted.
     ///
     /// # Errors
     /// If it has the mark of another key, or cannot be written.

@@ -11,7 +11,7 @@ use crate::cipher::{Cipher, Trailer};
 use crate::key::EncryptionError;
 use crate::stream::{DecryptingReader, EncryptingWriter};
 
-/// A file without a name that only grows. Small writes want a buffer in front of it.
+/// An encrypted, append-only temporary file without a name. Buffer small writes to it.
 #[derive(Debug)]
 pub struct ScratchFile(EncryptingWriter<Arc<File>>);
 

@@ -1,7 +1,7 @@
 //! Prints what hosting groups costs: `cargo run --release -p quorate-consensus --example figures`, with the names of
 //! the parts to run (`proposals`, `reads`, `idling`, `failing-over`) or none for all.
 
-// It ends where it unwraps, and prints what it is for.
+// An example program may panic on errors and print to stdout.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 #[path = "../tests/hosts/world.rs"]

@@ -17,11 +17,11 @@ use crate::types::{Voter, VoterId};
 
 /// How long a majority waits for a voter that does not answer.
 const SILENT_WAIT: Duration = Duration::from_secs(3);
-/// How long it waits for a voter with a longer log to win.
+/// How long a restarted candidate waits for a voter with a longer log to win the election.
 const AHEAD_WAIT: Duration = Duration::from_secs(10);
 const POLL_EVERY: Duration = Duration::from_millis(40);
 
-/// One voter's state; none once it has led or followed.
+/// A voter's state for its first election after a restart; none once it has led or followed.
 pub(crate) struct FirstElection(Mutex<Option<Pending>>);
 
 #[derive(Default)]
@@ -65,7 +65,8 @@ impl FirstElection {
         }
     }
 
-    /// Whether it is the turn of a voter with a longer log. Each campaign of this one would raise the term that it has to beat.
+    /// Whether this voter should hold back for one with a longer log. Each campaign would raise the term that the other must
+    /// beat.
     pub(crate) fn stands_aside(&self) -> bool {
         self.lock().as_ref().is_some_and(|pending| {
             pending
@@ -75,7 +76,7 @@ impl FirstElection {
         })
     }
 
-    /// The group has a leader.
+    /// Ends the special rules of the first election, once the group has a leader.
     pub(crate) fn end(&self) {
         *self.lock() = None;
     }
@@ -103,7 +104,7 @@ impl FirstElection {
         answer
     }
 
-    /// False if the peer has to be asked again.
+    /// Records a peer's reply to a vote request. False if the peer must be asked again.
     fn note(
         &self,
         peer: VoterId,
@@ -113,7 +114,7 @@ impl FirstElection {
         let Some(pending) = &mut *self.lock() else {
             return true;
         };
-        // A refusal because of a read lease does not show the log.
+        // A vote refused because of a read lease carries no log position, so the peer must be asked again.
         let Some(answer) =
             answer.filter(|answer| answer.vote_granted || answer.last_log_id.is_some())
         else {
@@ -169,7 +170,7 @@ mod tests {
             began.elapsed().as_secs()
         };
         let third = async {
-            // It is asked only after the second voter has answered.
+            // The third voter is asked only after the second has answered.
             sleep(Duration::from_millis(5)).await;
             let refused = election
                 .request_vote(3, at(5), || answer(third))

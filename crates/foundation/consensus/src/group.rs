@@ -23,10 +23,10 @@ use crate::types::{Raft, Voter, VoterId};
 const SNAPSHOT_EVERY_ENTRIES: u64 = 2_000;
 /// Entries kept below a snapshot, so that a voter that was briefly down needs no snapshot.
 const KEEP_ENTRIES: u64 = 500;
-/// Most entries of one message: a follower that is slow has to take it in before its leader sends it again.
+/// Maximum entries in one append message. A slow follower must process it before the leader times out and resends.
 const ENTRIES_AT_ONCE: u64 = 64;
 
-/// Time for the other voters to learn of a death that this one has seen.
+/// Delay before an election, so that the other voters also learn of the leader's death.
 const NEWS_DELAY: Duration = Duration::from_millis(20);
 /// Time for one voter to be elected before the next one asks.
 const VOTE_TURN: Duration = Duration::from_millis(150);
@@ -42,7 +42,7 @@ pub struct GroupConfig {
     pub election_ms_min: u64,
     /// Longest silence after which a voter asks for votes.
     pub election_ms_max: u64,
-    /// Whether this voter has set a log aside. It then founds no group, and lets no other voter found one.
+    /// Whether this voter has quarantined a damaged log. It then neither bootstraps a new group nor lets another voter do so.
     pub had_log: bool,
     /// Encrypts the voter's log.
     pub cipher: Cipher,
@@ -65,7 +65,7 @@ impl Default for GroupConfig {
 /// Why a group did not do what it was asked.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GroupError {
-    /// This voter does not lead; the other one may.
+    /// This voter is not the leader. Holds the leader, if known.
     #[error("this voter does not lead the group")]
     NotLeader(Option<Voter>),
     /// No quorum answered, or storage failed. A command may or may not have been accepted.

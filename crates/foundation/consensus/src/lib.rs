@@ -9,7 +9,7 @@
 //! - Commands are applied in the order of the log, each once between two snapshots.
 //! - A storage error stops the group: it never answers again in this process.
 
-// The size is that of openraft's own error type, which its traits ask for.
+// The large error type is openraft's own, which its traits require.
 #![allow(clippy::result_large_err)]
 
 mod first_election;

@@ -40,7 +40,7 @@ pub(crate) struct LogStore {
     log: Keyspace,
     meta: Keyspace,
     syncs: Sender<LogFlushed<Types>>,
-    /// Its sender is dropped when the sync thread has let go of the database.
+    /// A channel that closes once the fsync thread has released the database.
     syncing: tokio::sync::watch::Receiver<()>,
 }
 
@@ -195,8 +195,8 @@ impl RaftLogStorage<Types> for LogStore {
         blocking(move || store.put_meta(VOTE, &vote, ErrorSubject::Vote)).await
     }
 
-    /// A voter that led when it ended does not lead after a start: it has forgotten how far the group had got, and would
-    /// confirm reads of a state that is long gone. It stands as a candidate that nobody answered, and has to ask again.
+    /// Reads the saved vote, and demotes a former leader to a candidate. After a restart it has lost its commit index, and would
+    /// otherwise confirm stale reads.
     async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
         let vote: Option<Vote> = self.get_meta(VOTE)?;
         Ok(vote.map(|mut vote| {
@@ -220,7 +220,7 @@ impl RaftLogStorage<Types> for LogStore {
         for entry in entries {
             batch.insert(&self.log, entry.log_id.index.to_be_bytes(), encode(&entry));
         }
-        // Readable when this returns, as openraft asks; durable when the callback is called.
+        // The entries are readable after this commit, as openraft requires. They are durable only when the callback runs.
         batch.commit().map_err(|e| write(&e))?;
         self.syncs
             .send(callback)
@@ -237,7 +237,7 @@ impl RaftLogStorage<Types> for LogStore {
     async fn purge(&mut self, log_id: LogId) -> Result<(), StorageError> {
         let store = self.clone();
         blocking(move || {
-            // First the mark, then the entries: a log that starts above what is marked as purged has a hole.
+            // Record the purge point before deleting entries, or a crash could leave a hole in the log.
             store.put_meta(PURGED, &log_id, ErrorSubject::Log(log_id))?;
             store
                 .remove_range(..=log_id.index.to_be_bytes())

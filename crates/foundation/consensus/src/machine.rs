@@ -17,7 +17,7 @@ pub trait StateMachine: Send + Sync + 'static {
     fn advance(&self, index: u64);
     /// The whole state as bytes.
     fn snapshot(&self) -> Vec<u8>;
-    /// Replaces the state. An error says why the bytes are none.
+    /// Replaces the state with a snapshot. The error says why the snapshot is invalid.
     ///
     /// # Errors
     /// When the bytes are not a snapshot of this build's kind.

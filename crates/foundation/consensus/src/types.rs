@@ -16,7 +16,7 @@ pub const ON_ITS_WAY: Duration = Duration::from_millis(500);
 /// A voter's number in Raft messages, unique to its node within the region.
 pub type VoterId = u64;
 
-/// Distance between the numbers of two nodes of one zone; above it, the rank of the last letter.
+/// The step between the Raft ids of consecutive nodes in one zone. The zone's letter gives the offset within a step.
 const IDS_PER_ORDINAL: u64 = 100;
 
 /// Where a voter is called.
@@ -45,7 +45,7 @@ pub fn voter_id(node: &NodeId) -> VoterId {
 }
 
 impl Default for Voter {
-    /// Openraft asks for one; it is never called.
+    /// A placeholder voter, because openraft requires `Default`. It is never contacted.
     fn default() -> Voter {
         let node = "nowhere-0a-1".parse().expect("a node's name");
         Voter {
@@ -62,8 +62,8 @@ impl fmt::Display for Voter {
 }
 
 openraft::declare_raft_types!(
-    /// A command and its answer are bytes to Raft. `Bytes` are written as a `Vec<u8>` is, and read at once: that one is read byte
-    /// by byte, which with hundreds of entries takes longer than a leader waits.
+    /// openraft's type configuration. Commands use `Bytes`, which encodes like `Vec<u8>` but decodes in one step. Decoding
+    /// hundreds of entries byte by byte would exceed the leader's timeout.
     pub(crate) Types:
         D = Bytes,
         R = Vec<u8>,

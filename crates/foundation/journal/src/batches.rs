@@ -17,7 +17,7 @@ const END: u8 = 3;
 const CLEAR: u8 = 4;
 const TRAILER: [u8; 4] = [b'F', b'J', b'L', 3];
 
-/// Bytes of an item before its key, without the first one.
+/// Bytes of a journal item's header, between its tag byte and its key.
 const ITEM_HEADER_BYTES: usize = 20;
 /// Bytes of a batch before its first item.
 const START_BYTES: usize = 13;

@@ -25,8 +25,8 @@ pub(crate) fn damaged(why: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why)
 }
 
-/// The error's message, if it is corruption. A full or failing disk, missing permissions and other formats are not: they may
-/// strike all copies at once, and pass.
+/// The error's message, if it indicates corruption. A full or failing disk, missing permissions and unknown formats do not count:
+/// they can be transient, and can hit all replicas at once.
 pub(crate) fn damage_of(error: &fjall::Error) -> Option<String> {
     match error {
         fjall::Error::Io(error) | fjall::Error::Storage(fjall::LsmError::Io(error)) => {

@@ -11,8 +11,8 @@ use crate::damage::{damage_of, damaged, note_damage};
 use crate::inspection::inspect;
 use crate::syncs::Syncs;
 
-/// fjall's first worker does not compact: it puts such a job back, and spins until another worker is free. With one worker for each
-/// of two processors, that takes a whole processor during every compaction.
+/// The number of fjall's background workers. Its first worker does not compact: it puts such a job back, and spins until another
+/// worker is free. With one worker for each of two processors, that takes a whole processor during every compaction.
 const WORKERS: usize = 4;
 
 /// A database. Cheap to clone.
@@ -36,7 +36,7 @@ impl Database {
     ) -> fjall::Result<Database> {
         let opened = inspect(folder).and_then(|()| {
             let builder = configure(fjall::Database::builder(folder).worker_threads(WORKERS));
-            // fjall asserts some things of the files that it reads.
+            // Catch panics: fjall uses assertions to validate some of its files.
             catch_unwind(AssertUnwindSafe(|| builder.open())).unwrap_or_else(|_| {
                 Err(damaged(format!(
                     "the files in {} are inconsistent",

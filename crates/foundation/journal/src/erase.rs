@@ -8,9 +8,9 @@ use fjall::{Keyspace, KeyspaceCreateOptions};
 
 use crate::database::{Database, free_bytes};
 
-/// fjall begins another journal only when one has 64 MB.
+/// The size at which fjall rotates its journal.
 const JOURNAL_BYTES: usize = 64 << 20;
-/// No row has this key, or a part of it. Removing it is a write without an effect.
+/// A long key that no row has, even as a prefix. Deleting it serves as a no-op write.
 static NO_ROW: [u8; 32 << 10] = [u8::MAX; _];
 /// How long readers may hold on to old files.
 const RELEASED_WITHIN: Duration = Duration::from_secs(600);
@@ -33,7 +33,7 @@ impl Database {
         for _ in 0..JOURNAL_BYTES / NO_ROW.len() {
             first.remove(&NO_ROW[..])?;
         }
-        // A compaction keeps the values that a reader may still see.
+        // Wait for older readers first: a compaction keeps the values that they can still see.
         flush_until(&keyspaces, || {
             self.supervisor.snapshot_tracker.get_seqno_safe_to_gc() > before
         })?;
@@ -70,7 +70,8 @@ fn files_in(folder: &Path) -> io::Result<Vec<PathBuf>> {
         .collect()
 }
 
-/// fjall lets go of journals and old tables only at a flush, and flushes only after a write.
+/// Repeats a no-op write and a flush until `is_done`. fjall deletes old journals and tables only at a flush, and flushes only
+/// after a write.
 fn flush_until(keyspaces: &[Keyspace], is_done: impl Fn() -> bool) -> fjall::Result<()> {
     let begun = Instant::now();
     while begun.elapsed() < RELEASED_WITHIN {

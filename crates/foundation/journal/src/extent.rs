@@ -27,7 +27,7 @@ pub(crate) struct Extent {
     pub(crate) journal: u64,
     pub(crate) journal_bytes: u64,
     pub(crate) keyspaces: u64,
-    /// Stored as the newest journal if no older one is needed.
+    /// The oldest earlier journal that is still needed. On disk, `None` is stored as the newest journal.
     pub(crate) needed: Option<Needed>,
 }
 
@@ -89,7 +89,7 @@ pub(crate) fn check_extent(folder: &Path, synced_below: u64) -> io::Result<()> {
     let Some(extent) = extent.filter(|extent| extent.synced_below == synced_below) else {
         return Ok(());
     };
-    // One more holds the names of the others.
+    // The folder must have one keyspace more than recorded: fjall's internal one, which holds the others' names.
     if keyspaces <= extent.keyspaces {
         return Err(damaged(format!("{} has lost a keyspace", folder.display())));
     }
@@ -116,7 +116,7 @@ pub(crate) fn check_extent(folder: &Path, synced_below: u64) -> io::Result<()> {
     })
 }
 
-/// Whether the keyspace of a witness still has the list of tables that lacked it.
+/// Whether the keyspace still has the table list under which the journal was found to be needed.
 fn has_version(folder: &Path, needed: Needed) -> io::Result<bool> {
     let current = read_if_there(&folder.join(format!("keyspaces/{}/current", needed.keyspace)))?;
     Ok(current.is_some_and(|current| current.starts_with(&needed.version.to_le_bytes())))

@@ -81,7 +81,7 @@ pub(crate) fn inspect(folder: &Path) -> fjall::Result<()> {
     Ok(())
 }
 
-/// Nothing was ever written to a database without a version.
+/// Removes the files of a database whose creation was interrupted. Without a version file, it cannot hold any data.
 fn remove_unfinished(folder: &Path, journals: &[u64]) -> io::Result<()> {
     if journals.iter().any(|number| *number > 0) {
         let why = "the database has journals and no version";
@@ -104,7 +104,7 @@ pub(crate) fn check_journals(folder: &Path) -> io::Result<()> {
     };
     for number in journals(folder)? {
         match read_journal(&journal(folder, number), true, None, Some(synced)) {
-            // Its rows have gone into tables.
+            // fjall has deleted this journal after flushing its rows to tables.
             Err(e) if e.kind() == io::ErrorKind::NotFound => {}
             read => _ = read?,
         }
@@ -140,7 +140,7 @@ struct JournalEnd {
     last: Option<u64>,
     /// The bytes of the whole batches that no sync has covered.
     unsynced: Range<u64>,
-    /// How many bytes follow them.
+    /// The number of bytes after the last complete batch.
     torn_bytes: usize,
 }
 
@@ -156,7 +156,7 @@ fn read_journal(
     let mut previous = None;
     let mut damaged_at = None;
     let (end, torn) = whole_batches(&file, |at, seqno| {
-        // No checksum covers a batch's number, and a wrong one lets an old row hide a new one.
+        // Check that sequence numbers increase. No checksum covers them, and a corrupt one lets an old row hide a newer one.
         if previous.replace(seqno) >= Some(seqno) {
             damaged_at.get_or_insert(at);
         }
@@ -184,8 +184,8 @@ fn read_journal(
     })
 }
 
-/// Batches that no sync has covered may be in memory alone, though a sync would succeed: after one that failed Linux takes them
-/// for written.
+/// Rewrites and fsyncs the journal's unsynced batches. An fsync alone is not enough: after a failed one, Linux marks unwritten
+/// pages as clean.
 fn make_durable(journal: &File, unsynced: Range<u64>) -> io::Result<()> {
     rewrite(journal, unsynced)?;
     journal.sync_all()
@@ -196,7 +196,7 @@ fn make_durable(journal: &File, unsynced: Range<u64>) -> io::Result<()> {
 fn is_damage(torn: Option<u64>, later: Option<u64>, synced: Option<u64>) -> bool {
     match synced {
         Some(synced) => torn.into_iter().chain(later).any(|seqno| seqno < synced),
-        // Of a database that has no mark yet: nobody can tell, and what is behind may have been acknowledged.
+        // Without a record of the last sync, assume corruption if a complete batch follows: it may have been acknowledged.
         None => later.is_some(),
     }
 }
@@ -235,7 +235,7 @@ mod tests {
     #[test]
     fn what_was_synced_must_be_there_and_the_rest_may_be_torn() {
         let cases = [
-            // Torn, later, synced below, damage.
+            // Columns: the torn batch, the next complete batch, the synced bound, and whether that is corruption.
             (Some(5), None, Some(5), false),
             (Some(5), Some(6), Some(5), false),
             (Some(5), Some(6), Some(6), true),

@@ -38,7 +38,7 @@ impl SyncMark {
     }
 }
 
-/// Below which number all batches are on disk; none when nobody has said so.
+/// The sequence number below which all batches are synced; none if it was never recorded.
 pub(crate) fn synced_below(folder: &Path) -> io::Result<Option<u64>> {
     match std::fs::read(folder.join(NAME)) {
         Ok(bytes) => Ok(decode(&bytes)),

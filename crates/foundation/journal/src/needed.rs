@@ -19,26 +19,26 @@ pub(crate) struct Needed {
     pub(crate) version: u64,
 }
 
-/// The last row of a keyspace that was only in memory and in a journal.
+/// A keyspace's newest row that is not yet in a table. Until it is flushed, it proves that its journal must still exist.
 pub(crate) struct Witness {
     keyspace: Keyspace,
     seqno: u64,
-    /// The last list of tables that was found to lack it.
+    /// The latest version of the keyspace's table list that was found not to contain this row.
     version: Option<u64>,
 }
 
 #[derive(Default)]
 pub(crate) struct Witnesses {
-    /// Opening a keyspace by its name would wait for every commit.
+    /// Cached keyspace handles, since opening one by name would wait for running commits.
     keyspaces: Vec<Keyspace>,
-    /// The newest journal at the last sync, with its witnesses.
+    /// The number of the newest journal at the last sync, with each keyspace's newest unflushed row.
     newest: (u64, Vec<Witness>),
-    /// Those of earlier journals, oldest first.
+    /// The unflushed rows that pin earlier journals, by journal number, oldest first.
     older: VecDeque<(u64, Witness)>,
 }
 
 impl Witnesses {
-    /// The present witnesses. Their rows lie in no later journal than the one that is found to be the newest afterwards.
+    /// Finds each keyspace's newest unflushed row. Each lies at the latest in the journal that is the newest after this call.
     pub(crate) fn find(&mut self, db: &fjall::Database) -> fjall::Result<Vec<Witness>> {
         if self.keyspaces.len() != db.keyspace_count() {
             let names = db.list_keyspace_names().into_iter();
@@ -63,12 +63,13 @@ impl Witnesses {
         }
     }
 
-    /// The oldest journal before the newest that has a witness.
+    /// The oldest journal, other than the newest, that still has unflushed rows.
     pub(crate) fn needed(&mut self, folder: &Path) -> io::Result<Option<Needed>> {
         while let Some((number, witness)) = self.older.front_mut() {
             let version = witness.keyspace.tree.current_version();
             let mut tables = version.iter_tables();
-            // A compaction may drop the witness itself, after its journal has rightly gone.
+            // Check that the journal exists too: a compaction may have dropped the tracked row after it was flushed and its
+            // journal deleted.
             let holds = witness.version == Some(version.id())
                 || (tables.all(|table| table.get_highest_seqno() < witness.seqno)
                     && journal(folder, *number).try_exists()?);

@@ -50,7 +50,7 @@ pub fn scrub(folder: &Path) -> fjall::Result<Option<String>> {
 fn check_tables(db: &fjall::Database) -> fjall::Result<()> {
     for name in db.list_keyspace_names() {
         let keyspace = db.keyspace(&name, KeyspaceCreateOptions::default)?;
-        // A table that is held here stays on disk, whatever is compacted meanwhile.
+        // Holding a table's handle keeps its file on disk, even if it is compacted meanwhile.
         let tables: Vec<_> = keyspace
             .tree
             .current_version()

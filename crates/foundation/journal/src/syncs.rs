@@ -24,7 +24,7 @@ use crate::rewrite::rewrite;
 /// The journals of one database, as far as they are not known to be synced.
 pub(crate) struct Syncs {
     folder: PathBuf,
-    /// One sync at a time: the file reports a failure to a single one.
+    /// The lock allows one fsync at a time, because a file reports a write failure to only one caller.
     state: Mutex<State>,
 }
 
@@ -45,7 +45,8 @@ impl Syncs {
             open.insert(number, File::open(journal(folder, number))?);
         }
         let mark = SyncMark::open(folder)?;
-        // fjall counts tables, too, and forgets their numbers: the next batches may have numbers below the last mark.
+        // Reset the synced mark: new batches may be numbered below it. fjall also spends sequence numbers on tables, and forgets
+        // those at a restart.
         mark.write(next)?;
         mark.sync()?;
         let state = State {
@@ -67,7 +68,7 @@ impl Syncs {
         if state.has_failed {
             return Err(fjall::Error::Poisoned);
         }
-        // Until it has succeeded: a panic on the way leaves it failed.
+        // Mark the state as failed until the sync succeeds, so that a panic leaves it failed.
         state.has_failed = true;
         state.sync(db, &self.folder)?;
         state.has_failed = false;
@@ -78,7 +79,8 @@ impl Syncs {
 impl State {
     fn sync(&mut self, db: &fjall::Database, folder: &Path) -> fjall::Result<()> {
         let witnesses = self.witnesses.find(db)?;
-        // A number is drawn and its batch written under the lock that the next line takes: all below are written then.
+        // fjall numbers and writes each batch under one lock, which the next call takes. After that, all batches below this
+        // number are written.
         let written = db.seqno();
         #[expect(
             clippy::disallowed_methods,
@@ -116,14 +118,14 @@ impl State {
         Ok(extent)
     }
 
-    /// Opens the journals that fjall has begun since. Whether there are any.
+    /// Opens the journals that fjall has created since the last call. True if there were any.
     fn open_newer(&mut self, folder: &Path) -> io::Result<bool> {
         let mut found = false;
         while let Some((newest, file)) = self.open.last_key_value() {
             let Some((next, file)) = open_next(folder, *newest, file)? else {
                 break;
             };
-            // An earlier write error may have been reported only to fjall.
+            // Rewrite the new journal's content: a write error from before we opened it may have been reported only to fjall.
             let (end, _) = whole_batches(&file, |_, _| {})?;
             rewrite(&file, 0..end)?;
             self.open.insert(next, file);

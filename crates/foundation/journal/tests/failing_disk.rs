@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use fjall::KeyspaceCreateOptions;
 use quorate_journal::Database;
 
-/// Databases that are tried: the failure has to meet a sync that waits.
+/// The number of attempts. The test needs the disk failure to coincide with a waiting fsync.
 const TRIES: u32 = 12;
 const MEMTABLE_BYTES: u64 = 1 << 20;
 
@@ -23,7 +23,7 @@ fn run(program: &str, args: &[&str]) -> bool {
 }
 
 impl Disk {
-    /// None where this machine lets nobody make one.
+    /// Creates the loop device and its file system. None if this machine does not allow that.
     fn make() -> Option<Disk> {
         if !nix::unistd::geteuid().is_root() {
             return None;
@@ -80,7 +80,7 @@ fn lies(disk: &Disk, folder: &Path, sync: impl Fn(&Database) -> fjall::Result<()
     let value: Vec<u8> = (0..4_000_u32)
         .flat_map(|n| n.wrapping_mul(2_654_435_761).to_le_bytes())
         .collect();
-    // The last one has fjall put the rows into a table, for which it syncs the journal.
+    // The last write fills the memtable, so fjall flushes it and syncs the journal itself.
     let written = (0..=MEMTABLE_BYTES / value.len() as u64)
         .all(|n| rows.insert(n.to_be_bytes(), &value[..]).is_ok());
     let lied = AtomicBool::new(false);

@@ -120,7 +120,7 @@ fn a_torn_batch_with_a_number_that_was_used_before_is_no_damage() {
     assert_eq!(found(folder.path()), [0]);
 }
 
-/// As an earlier build has left it.
+/// A database from an earlier release has no record of its last sync.
 #[test]
 fn without_a_mark_only_the_last_batch_may_be_torn() {
     let folder = tempfile::tempdir().unwrap();

@@ -8,11 +8,11 @@ use quorate_base::UnixMillis;
 
 use crate::{Batch, Metric, Series, Slot, Subject, Summary};
 
-/// While no history takes them, further samples are dropped.
+/// Maximum buffered data points. Beyond it, as when the metrics store is unreachable, further samples are dropped.
 const SLOTS_MAX: usize = 100_000;
-/// The writer of figures that several processes may report alike.
+/// The writer id for values that several processes may report identically, so that they count once.
 const ANY_WRITER: u32 = 0;
-/// A stored slot is kept for so long after it was opened, so that further samples need no slot of their own.
+/// How long a data point stays in memory after it was opened, even once stored, so that further samples can join it.
 const OPEN_FOR_S: u64 = 60;
 
 /// Collects samples until they are stored. Cheap to clone.
@@ -23,7 +23,8 @@ pub struct Recorder {
 }
 
 struct State {
-    /// Changes whenever a slot is forgotten: late samples must not pass for a newer copy of it.
+    /// This recorder's writer id. It changes whenever a data point is evicted, so that late samples do not overwrite the stored
+    /// one.
     writer: u32,
     slots: BTreeMap<(Metric, u64), Open>,
 }
@@ -70,7 +71,7 @@ impl Recorder {
     pub fn period(&self) -> (u64, Duration) {
         let now_ms = UnixMillis::now().0;
         let period_ms = self.minute_s * 1_000;
-        // The last millisecond keeps a timer from ending just short of the next period.
+        // The extra millisecond keeps a timer from firing just before the next period.
         (
             now_ms / period_ms * self.minute_s,
             Duration::from_millis(period_ms - now_ms % period_ms + 1),

@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Metric, Summary};
 
-/// One writer's share of one period.
+/// Identifies a data point: one period, as one process recorded it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Slot {
     /// The start of the period, in Unix seconds.
     pub at_s: u64,
-    /// Tells the writers apart.
+    /// The id of the recorder that wrote the point.
     pub writer: u32,
 }
 
@@ -23,7 +23,7 @@ pub struct Slot {
 pub struct Series {
     /// As in `Percent`.
     pub unit: String,
-    /// Oldest first.
+    /// The data points, oldest first.
     pub points: BTreeMap<Slot, Summary>,
 }
 

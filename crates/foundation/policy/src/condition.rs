@@ -72,7 +72,7 @@ impl Condition {
         depths.fold(self.key.depth(), Depth::max)
     }
 
-    /// Where the answer is in doubt, the condition of a Deny holds and that of an Allow does not.
+    /// Evaluates the condition. If a value is unknown it fails safe: the condition holds in a Deny, and not in an Allow.
     pub(crate) fn holds(&self, facts: &Facts<'_>, denies: bool) -> bool {
         if self.key.is_unknown_in(facts.need)
             || (facts.need.unknown >= Unknown::Keys && self.depth() > Depth::Resources)

@@ -48,7 +48,8 @@ const GLOBAL: &[(Source, &[&str])] = &[
     (Source::UserName, &["username"]),
     (Source::ViaService, &["ViaAWSService"]),
     (Source::Caller, &["MultiFactorAuthPresent", "PrincipalTag/", "SourceIdentity", "TokenIssueTime"]),
-    // Only a simulation has these: there are no VPC endpoints, organizations, MFA devices or service principals.
+    // These keys have values only in a policy simulation: Quorate has no VPC endpoints, organizations, MFA devices or service
+    // principals.
     (Source::Caller, &[
         "FederatedProvider", "MultiFactorAuthAge", "PrincipalOrgID", "PrincipalOrgPaths", "PrincipalServiceName",
         "PrincipalServiceNamesList", "ResourceOrgID", "ResourceOrgPaths", "SourceAccount", "SourceArn",
@@ -61,13 +62,14 @@ const GLOBAL: &[(Source, &[&str])] = &[
 /// A condition key of a policy.
 #[derive(Debug, Clone)]
 pub(crate) struct Key {
-    /// In lower case.
+    /// The key's name, in lower case.
     name: String,
     source: Source,
 }
 
 impl Key {
-    /// A Deny on a key that nobody supplies would never hold, so such a key is refused. Keys of other services are accepted.
+    /// Parses a condition key. Rejects keys that Quorate never supplies, since a Deny on one would never apply. Keys of other
+    /// services are accepted.
     pub(crate) fn parse(text: &str) -> Result<Key, Malformed> {
         let name = text.to_ascii_lowercase();
         let unknown = || {
@@ -100,7 +102,7 @@ impl Key {
         Ok(Key { name, source })
     }
 
-    /// Whether a service supplies it.
+    /// Whether the key's value comes from the called service.
     pub(crate) fn is_of_request(&self) -> bool {
         self.source == Source::Request
     }

@@ -5,15 +5,15 @@ use std::fmt;
 /// The kind of policy that refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Layer {
-    /// The caller's own.
+    /// One of the caller's identity-based policies.
     Identity,
-    /// The resource's.
+    /// The resource-based policy.
     Resource,
     /// A role's trust policy.
     Trust,
     /// The caller's permissions boundary.
     Boundary,
-    /// One that was given to `AssumeRole`.
+    /// A session policy, passed to `AssumeRole`.
     Session,
 }
 

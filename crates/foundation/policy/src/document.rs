@@ -27,11 +27,11 @@ const ELEMENTS: [&str; 9] = [
 pub enum Kind {
     /// A user, group, role or session. It names no principal.
     Identity,
-    /// A table or a secret. Either it or the caller's policy must allow.
+    /// The policy of a table or a secret. An Allow in either it or the caller's policy is enough.
     Resource,
     /// A KMS key. It must itself allow the caller, or the account.
     Key,
-    /// A role. As `Key`, and it names no resource.
+    /// A role's trust policy. It works as `Key` does, and names no resource.
     Trust,
 }
 
@@ -62,7 +62,7 @@ pub(crate) struct Statement {
     /// Its `Sid`, or else its number from 1.
     pub(crate) label: String,
     pub(crate) denies: bool,
-    /// Only those under `AWS`: no caller is a service or a federated user.
+    /// The statement's `AWS` principals. Other kinds are dropped, since no caller is a service or a federated user.
     pub(crate) principals: Option<Listed<String>>,
     /// The action patterns, in lower case.
     pub(crate) actions: Listed<Vec<u8>>,
@@ -143,7 +143,7 @@ impl Policy {
         })
     }
 
-    /// How much of a request it reads.
+    /// How much request context, such as condition keys, evaluating this policy needs.
     #[must_use]
     pub fn depth(&self) -> Depth {
         self.depth
@@ -318,7 +318,7 @@ fn only(value: &Value, known: &[&str]) -> Result<(), Malformed> {
     }
 }
 
-/// A single value stands for a list of one.
+/// A policy element's values. A single value counts as a list of one.
 fn items(value: &Value) -> &[Value] {
     match value {
         Value::Array(items) => items,

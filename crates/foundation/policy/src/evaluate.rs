@@ -8,16 +8,16 @@ use crate::pattern::{Pattern, glob, overlaps, wildcards};
 use crate::permissions::{Circumstances, Named, Permissions, Principal};
 use crate::scope::Scope;
 
-/// AWS lets no policy refuse these.
+/// Actions that need no permission. At AWS no policy can deny them.
 const FREE: [&str; 2] = ["sts:GetCallerIdentity", "sts:GetSessionToken"];
 
 /// How closely a statement names the caller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Grant {
     None,
-    /// Leaves the decision to the caller's own policies.
+    /// The statement names only the account, which leaves the decision to the caller's identity policies.
     Account,
-    /// Boundary and session policies still narrow it.
+    /// The statement names the caller's role. Permissions boundaries and session policies still apply.
     Role,
     Caller,
 }
@@ -235,7 +235,7 @@ impl<'a> Trial<'a> {
             .items
             .iter()
             .filter_map(|pattern| pattern.resolve(&self.facts));
-        // The call may begin if some of the objects could be allowed.
+        // A call on a prefix may start if some objects under it could be allowed. Each object is checked later.
         if need.is_prefix && denies == listed.is_negated {
             let prefix = need.resource.trim_end_matches('*');
             return patterns.any(|pattern| overlaps(&pattern, prefix)) != listed.is_negated;

@@ -21,15 +21,16 @@ pub(crate) enum Unknown {
     Resource,
 }
 
-/// How much the caller's own policies must say. A Deny always refuses, and so does a key policy that leaves the caller out.
+/// Whether a permission needs an explicit Allow in the caller's policies. A Deny always refuses, and so does a key policy that
+/// omits the caller.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Demand {
-    /// They must allow it.
+    /// An explicit Allow is required.
     #[default]
     Allow,
-    /// AWS asks for an Allow, and released versions did not. So only `policies = "strict"` does.
+    /// An Allow is required only with `policies = "strict"`. AWS requires one, but earlier Quorate releases did not.
     AllowIfStrict,
-    /// AWS asks for nothing.
+    /// No Allow is required, as at AWS. Only a Deny refuses.
     NoDeny,
 }
 
@@ -42,7 +43,7 @@ pub enum Lookup {
     Data,
 }
 
-/// How much of a request some policies read. A service may always supply more.
+/// How much request context a service must supply to evaluate some policies. It may always supply more.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Depth {
     /// Actions, resources, their policies, and the keys that those read.
@@ -66,7 +67,7 @@ pub struct Need {
     pub keys: Vec<(Cow<'static, str>, String)>,
     /// The resource's own policy.
     pub policy: Option<Arc<Policy>>,
-    /// Whether it takes an Allow.
+    /// Whether the permission needs an explicit Allow.
     pub demand: Demand,
     /// The lookup that must still complete this permission, if any.
     pub lookup: Option<Lookup>,
@@ -116,7 +117,7 @@ impl Need {
         }
     }
 
-    /// A step that a service, such as `rds`, takes for its caller.
+    /// Marks the permission as used by a service, such as `rds`, on the caller's behalf.
     #[must_use]
     pub fn via(self, service: &str) -> Need {
         Need {
@@ -134,13 +135,13 @@ impl Need {
         }
     }
 
-    /// Sets the demand.
+    /// Sets whether the permission needs an explicit Allow.
     #[must_use]
     pub fn demanding(self, demand: Demand) -> Need {
         Need { demand, ..self }
     }
 
-    /// Leaves it to the resource's owner to complete it.
+    /// Has the service that owns the resource add its tags, policy and condition keys before evaluation.
     #[must_use]
     pub fn looked_up(self, lookup: Lookup) -> Need {
         Need {

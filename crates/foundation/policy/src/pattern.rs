@@ -13,7 +13,7 @@ const ONE: u8 = 0xfe;
 #[derive(Debug, Clone)]
 enum Piece {
     Fixed(Vec<u8>),
-    /// With its default.
+    /// A policy variable, with its default value.
     Variable(Key, Option<String>),
 }
 
@@ -82,7 +82,7 @@ impl Pattern {
         depths.max().unwrap_or_default()
     }
 
-    /// None if a variable has no single value. Such a pattern matches nothing.
+    /// Substitutes the pattern's policy variables. None if one has no single value: such a pattern matches nothing.
     pub(crate) fn resolve(&self, facts: &Facts<'_>) -> Option<Cow<'_, [u8]>> {
         if let [Piece::Fixed(bytes)] = &self.0[..] {
             return Some(bytes.into());

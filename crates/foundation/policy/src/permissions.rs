@@ -25,9 +25,9 @@ pub type Named = (String, Arc<Policy>);
 pub struct Permissions {
     /// Its kind.
     pub principal: Principal,
-    /// Twelve digits.
+    /// The caller's 12-digit account id.
     pub account: String,
-    /// As `GetCallerIdentity` reports it.
+    /// The caller's ARN, as `GetCallerIdentity` reports it.
     pub arn: String,
     /// `aws:userid`.
     pub id: String,
@@ -63,7 +63,7 @@ impl Permissions {
         self.principal == Principal::Root
     }
 
-    /// How much of a request its policies read.
+    /// How much request context, such as condition keys, the caller's policies need.
     #[must_use]
     pub fn depth(&self) -> Depth {
         let all = self

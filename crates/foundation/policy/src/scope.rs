@@ -8,7 +8,8 @@ use crate::pattern::glob;
 /// A statement's `Resource` or `NotResource`, with its variables resolved.
 pub(crate) type Resources = Listed<Vec<u8>>;
 
-/// Policies whose actions and conditions are decided already. The default admits everything.
+/// The resource patterns that limit one caller's action, after actions and conditions are evaluated. The default allows
+/// everything.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scope {
     pub(crate) denied: Vec<Resources>,

@@ -19,7 +19,7 @@ const NAMES_MAX: usize = 256;
 /// The certificate's validity before and after its issue, as clients' clocks may be wrong. Apple's clients refuse more than 825
 /// days in all.
 const VALID: time::Duration = time::Duration::days(90);
-/// The region's processes prove themselves by names below this one.
+/// The DNS suffix of the names in internal processes' certificates, which API certificates may not use.
 const RESERVED: &str = ".quorate.internal";
 
 /// A server's certificate.
@@ -63,7 +63,7 @@ fn issue(identity: &Identity, names: Vec<String>) -> Result<ApiCertificate, Stri
     })
 }
 
-/// Has a node sign for the processes of its region.
+/// Registers the RPC handler by which a node issues API certificates to its region's processes.
 pub fn route(identity: Identity, router: &mut Router) {
     router.on(METHOD, move |_, names| {
         std::future::ready(issue(&identity, names))

@@ -15,7 +15,7 @@ use quorate_base::RegionName;
 /// The organization of every certificate's subject.
 pub(crate) const ORGANIZATION: &str = "Quorate";
 
-/// A region's CA lives as long as the region's data may be wanted.
+/// The validity of a region's CA, long enough to outlast the region's data.
 const VALID_YEARS: i64 = 20;
 
 /// Why a certificate could not be made.
@@ -122,7 +122,7 @@ fn named(common_name: &str) -> DistinguishedName {
     name
 }
 
-/// From long ago: a certificate must also hold for a host whose clock is behind the issuer's, and after the issuer's is set back.
+/// A certificate's validity period. It starts far in the past, to tolerate hosts whose clocks are behind or are set back.
 fn validity() -> (OffsetDateTime, OffsetDateTime) {
     let now = OffsetDateTime::now_utc();
     let span = Duration::days(365 * VALID_YEARS);

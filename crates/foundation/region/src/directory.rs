@@ -39,7 +39,7 @@ pub struct Directory {
     pub version: u64,
     /// Where nodes are called. A node that is not here is where its identity says.
     pub nodes: BTreeMap<NodeId, SocketAddr>,
-    /// Generations by the process's name in its certificate. All certificates of one that is not here count.
+    /// Token generations, by the process name in the certificate. All certificates of an unlisted process are accepted.
     pub processes: BTreeMap<String, Generations>,
 }
 
@@ -118,7 +118,7 @@ impl KnownDirectory {
         Ok(())
     }
 
-    /// Learns a directory, unless a newer one is known. It counts at once, also if it cannot be kept.
+    /// Adopts a directory unless a newer one is known. It takes effect at once, even if saving it fails.
     ///
     /// # Errors
     /// When it cannot be written to its file.
@@ -130,7 +130,7 @@ impl KnownDirectory {
         let Some(file) = file.as_ref() else {
             return Ok(());
         };
-        // Another process may have written a newer one meanwhile.
+        // Overwrite only an older directory: another process may have saved a newer one meanwhile.
         replace_secret(file, &serde_json::to_vec(directory)?, |present| {
             serde_json::from_slice(present)
                 .map_or(true, |kept: Directory| directory.version > kept.version)
@@ -236,7 +236,7 @@ mod tests {
         assert_eq!(again.version(), 3);
     }
 
-    /// As a command and the region that it changes do.
+    /// A CLI command and the running region share one directory file in this way.
     #[test]
     fn several_keep_what_they_learn_in_one_file() {
         let folder = tempfile::tempdir().unwrap();

@@ -68,7 +68,7 @@ pub struct Identity {
     pub(crate) certificate_pem: String,
     pub(crate) key_pem: String,
     pub(crate) engine_authority: Option<CertificateAuthority>,
-    /// Which of the process's tokens it is.
+    /// The generation of the process's join token, used to revoke older ones.
     #[serde(default)]
     pub generation: u32,
     /// In a token for a whole host: the rest of that host's setup.
@@ -183,7 +183,7 @@ impl Identity {
         Some(EngineIssuer::new(self.root_pem.clone(), authority))
     }
 
-    /// The token that makes another process this one.
+    /// Encodes this identity as a join token. Any process that holds the token can act as this one.
     #[must_use]
     pub fn token(&self) -> JoinToken {
         let json = serde_json::to_vec(self).expect("an identity is plain data");

@@ -28,7 +28,8 @@ impl ReplicationAuthority {
     /// When the key cannot be read.
     pub fn of(key_pem: &str, resource_id: &str) -> Result<ReplicationAuthority, CaError> {
         let mut params = authority_params(resource_id, 0);
-        // Some libraries look an authority up by this, and not by its name.
+        // Give each authority its own key identifier, although they share a key: some TLS libraries find issuers by it instead of
+        // by name.
         params.key_identifier_method =
             KeyIdMethod::PreSpecified(Sha256::digest(resource_id)[..20].to_vec());
         params.use_authority_key_identifier_extension = false;

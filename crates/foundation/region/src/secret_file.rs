@@ -26,7 +26,7 @@ pub(crate) fn replace_secret(
         None => return Err(io::Error::other("a secret needs a folder")),
     };
     std::fs::create_dir_all(parent)?;
-    // Commands share their files, and with them the draft, with the region that runs.
+    // Lock the folder: CLI commands and the running region write the same file, through the same temporary file.
     let folder = File::open(parent)?;
     folder.lock()?;
     match std::fs::read(path) {

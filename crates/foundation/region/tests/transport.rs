@@ -1,6 +1,6 @@
 //! Calls between processes of a region, and of no region.
 
-// A test fails where it unwraps.
+// Tests may unwrap: a panic fails the test.
 #![allow(clippy::unwrap_used)]
 
 use std::net::SocketAddr;
@@ -346,7 +346,7 @@ async fn on_one_host_calls_leave_tls_once_both_sides_have_proven_themselves() {
         let answer = caller.call::<_, String>(&node, forwarded, "echo", &text, TIMEOUT);
         assert_eq!(answer.await.unwrap(), text);
     }
-    // Counted when that connection has ended.
+    // The forwarded bytes are counted only once their connection has closed.
     until(|| carried.load(Ordering::SeqCst) > 0).await;
     let carried = carried.load(Ordering::SeqCst);
     assert!(carried < 1 << 16, "{carried} bytes went over TLS");

@@ -20,15 +20,15 @@ pub struct SecureTransport;
 /// The kinds of call that the audit trail tells apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
-    /// Recorded only if it is refused.
+    /// A read. It is audited only if it is refused.
     Read,
     /// A read of secrets or logs, or a use of a key. Always recorded.
     SensitiveRead,
-    /// Always recorded.
+    /// A change to a resource. It is always audited.
     Change,
-    /// As `Read`. Its parameters are users' data, and are never recorded.
+    /// A read of users' data. It is audited only if it is refused, and never with its parameters.
     DataRead,
-    /// Recorded if it is refused or the operator asks for it, without parameters.
+    /// A write of users' data. It is audited, without parameters, if it is refused or the operator enables data events.
     DataChange,
 }
 
@@ -37,7 +37,7 @@ pub enum Effect {
 pub struct Operation {
     /// As in `CreateTable`.
     pub name: Cow<'static, str>,
-    /// Its kind.
+    /// The operation's kind, which decides whether it is audited.
     pub effect: Effect,
     /// The request parameters whose values its audit record shows.
     pub shown: &'static [&'static str],
@@ -118,6 +118,7 @@ pub fn with_tagging(need: Need, added: &BTreeMap<String, String>, removed: &[Str
 
 /// The regions and services that own resources.
 pub trait Owners: Send + Sync {
-    /// Carries out a need's [`Lookup`], for a call to the region `from`. The result replaces the need, and may have lookups of its own.
+    /// Asks a resource's owner for the facts that a permission's [`Lookup`] names, for a call to the region `from`. The returned
+    /// permissions replace it, and may need lookups too.
     fn complete<'a>(&'a self, from: &'a RegionName, need: Need) -> Needs<'a>;
 }

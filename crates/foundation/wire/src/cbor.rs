@@ -4,7 +4,7 @@ use ciborium::Value as Cbor;
 use serde_json::{Map, Value, json};
 
 const DEPTH_MAX: usize = 32;
-/// One byte of CBOR can become a value of 32. CloudWatch has the same limit.
+/// Maximum size of a CBOR request, as in CloudWatch. One input byte can decode to 32 bytes in memory.
 const BYTES_MAX: usize = 1 << 20;
 const TIMESTAMP_TAG: u64 = 1;
 
@@ -44,7 +44,8 @@ fn to_json(value: Cbor) -> Option<Value> {
     })
 }
 
-/// Writes an answer. Numbers whose names end in `Timestamp` or `Timestamps`, or begin with `Aligned`, get the tag of one.
+/// Encodes a response as CBOR. Numbers whose field names end in `Timestamp` or `Timestamps`, or begin with `Aligned`, are tagged
+/// as timestamps.
 #[must_use]
 pub fn encode(value: &Value) -> Vec<u8> {
     let mut bytes = Vec::new();
@@ -52,8 +53,8 @@ pub fn encode(value: &Value) -> Vec<u8> {
     bytes
 }
 
-/// The library writes each float in its shortest form, and Smithy's clients need not read half precision. So maps and lists
-/// are opened here, without a length.
+/// Writes a value as CBOR, with hand-written maps and lists of indefinite length. The library would shorten nested floats to half
+/// precision, which Smithy's clients need not read.
 fn write(out: &mut Vec<u8>, name: &str, value: &Value) {
     const LIST: u8 = 0x9f;
     const MAP: u8 = 0xbf;

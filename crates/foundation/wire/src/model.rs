@@ -25,7 +25,7 @@ impl Signature {
 
 /// The operations that a service offers.
 pub trait Operations: Copy + Send + Sync + 'static {
-    /// None for one that is not offered.
+    /// Looks up an operation by name. None if it is not offered.
     fn parse(name: &str) -> Option<Self>;
 
     /// Its parameters and its effect.
@@ -95,7 +95,8 @@ macro_rules! member_names {
     };
 }
 
-/// Implements the trait for a struct `Input`. That is defined outside, because the compiler reports no unread field from a macro.
+/// Implements request parsing for a service's struct `Input`. The struct is defined outside the macro, so that the compiler warns
+/// of unread fields.
 #[macro_export]
 macro_rules! input {
     ($($field:ident = $name:literal;)* $(!$refused:literal: $remedy:literal;)*) => {

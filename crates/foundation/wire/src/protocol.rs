@@ -50,7 +50,7 @@ impl Protocol {
         }
     }
 
-    /// An error.
+    /// Builds an error response in this protocol.
     #[must_use]
     pub fn error(self, request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
         let side = if error.status.is_server_error() {
@@ -83,7 +83,7 @@ impl Protocol {
         respond(error.status, "text/xml", document.to_document())
     }
 
-    /// An answer in CBOR for that protocol, and otherwise in JSON.
+    /// Builds a structured response: in CBOR if the request used CBOR, and otherwise in JSON.
     #[must_use]
     pub fn structure(self, status: StatusCode, members: &Value) -> Response<Bytes> {
         if self != Protocol::Cbor {

@@ -217,7 +217,7 @@ impl<'a> Params<'a> {
         self.text(name).is_none_or(|asked| asked == value)
     }
 
-    /// A text that must be there.
+    /// A string parameter's value, or an error if it is missing.
     ///
     /// # Errors
     /// `Missing`.
@@ -226,7 +226,7 @@ impl<'a> Params<'a> {
             .ok_or_else(|| QueryError::Missing(self.full(name)))
     }
 
-    /// A whole number.
+    /// Parses an optional integer parameter.
     ///
     /// # Errors
     /// `Invalid` when it is not a number, or does not fit 64 bits.
@@ -252,7 +252,7 @@ impl<'a> Params<'a> {
         self.text(name).map(read).transpose()
     }
 
-    /// A switch that is off where it is not given.
+    /// Parses a Boolean parameter, which defaults to false.
     ///
     /// # Errors
     /// As [`Params::boolean`].
@@ -322,8 +322,8 @@ impl<'a> Params<'a> {
             .collect()
     }
 
-    /// The same parameters as a form in which some have other names, with some more of this content. `word` gives the other name,
-    /// of a list or structure by what stands before its first dot.
+    /// Copies the parameters with some renamed, and adds those in `more`. `word` maps a name's part before the first dot to its
+    /// new name.
     #[must_use]
     pub fn in_other_words<'w>(
         &self,

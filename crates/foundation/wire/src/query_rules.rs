@@ -34,7 +34,7 @@ pub fn mentions<'a, Kind: Copy>(
     Ok(found)
 }
 
-/// Adds the request's tags to all needs. Tags at creation also need `AddTagsToResource`.
+/// Adds the request's tags as condition keys to all required permissions. Tagging at creation also requires `AddTagsToResource`.
 pub fn with_request_tags(
     mut needs: Vec<Need>,
     service: &str,

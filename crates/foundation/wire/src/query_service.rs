@@ -15,10 +15,9 @@ use crate::query_response;
 use crate::service::{Answer, Call, Service};
 use crate::xml::Element;
 
-/// The header of an answer that names the parameters of the request that played no part in it. AWS ignores a parameter that it
-/// does not know, and so does Quorate, but not in silence.
+/// The response header that lists the request parameters which were ignored. AWS ignores unknown parameters too, but silently.
 pub(crate) const IGNORED_HEADER: &str = "x-quorate-ignored";
-/// The most names in that header.
+/// Maximum names in the header of ignored parameters.
 const IGNORED_MAX: usize = 32;
 
 /// One action that a client asks of one region.
@@ -174,7 +173,7 @@ impl<A: QueryApi> Service for QueryService<A> {
 
 /// The value of [`IGNORED_HEADER`]; none if every parameter was read.
 pub(crate) fn ignored<'a>(unread: impl Iterator<Item = &'a str>) -> Option<HeaderValue> {
-    // A signature in the query has hyphens in its names.
+    // Skip names with hyphens, such as the `X-Amz-*` parameters of a presigned URL.
     let is_member = |name: &&str| {
         !["Action", "Version"].contains(name)
             && name.len() <= 512

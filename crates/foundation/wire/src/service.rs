@@ -34,7 +34,7 @@ pub struct Call {
     pub decoded: Decoded,
 }
 
-/// Saves a handler from parsing a request again. A clone is empty, since it may get another body.
+/// Caches a parsed request body between authorization and the handler. A clone starts empty, since it may get another body.
 #[derive(Debug, Default)]
 pub struct Decoded(Mutex<Option<Box<dyn Any + Send>>>);
 
@@ -64,11 +64,11 @@ impl Clone for Decoded {
 /// The side that answers a call, where Quorate has a part of a service and another endpoint has the rest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Side {
-    /// Quorate.
+    /// Quorate answers the call.
     Here,
-    /// The other endpoint.
+    /// The forwarded endpoint answers the call.
     There,
-    /// Both: the JSON lists of this name are joined.
+    /// Both Quorate and the forwarded endpoint answer, and their JSON lists of this name are merged.
     Both(&'static str),
 }
 

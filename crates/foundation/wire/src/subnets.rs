@@ -19,7 +19,7 @@ pub struct Subnet {
 
 /// The endpoint to which EC2 is forwarded.
 pub trait SubnetSource: Send + Sync {
-    /// Those of the subnets that it knows. The error is a sentence for the client.
+    /// Looks up subnets by id, and omits unknown ones. The error is a message for the client.
     fn describe<'a>(
         &'a self,
         region: &'a RegionName,
@@ -30,9 +30,9 @@ pub trait SubnetSource: Send + Sync {
 /// The subnets of a group.
 #[derive(Debug, Clone)]
 pub struct Placed {
-    /// Each one with its zone.
+    /// The subnet ids, each with its zone.
     pub subnets: Vec<(String, ZoneName)>,
-    /// None for [`OWN_VPC`].
+    /// The subnets' VPC; none means [`OWN_VPC`].
     pub vpc: Option<String>,
 }
 

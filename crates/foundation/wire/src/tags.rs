@@ -53,7 +53,7 @@ pub fn put_tags(tags: &mut Vec<Tag>, added: &[Tag]) {
     }
 }
 
-/// Checks what a resource is about to have.
+/// Rejects a resource's tag list if it exceeds the maximum number of tags.
 ///
 /// # Errors
 /// [`InputError::TooManyTags`].

@@ -1,5 +1,5 @@
-//! The calm drill: a region under light load, on a machine that is busy with other things, must not notice. Then a zone is
-//! paused, and that must be noticed soon all the same.
+//! The calm drill: a lightly loaded region on a busy machine must have no false failovers or failed requests. Then a zone is
+//! paused, and that must still be detected promptly.
 
 mod database;
 
@@ -28,7 +28,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 const POLL_EVERY: Duration = Duration::from_millis(200);
 /// How late a sleep of this length ends tells how busy the machine is.
 const TICK: Duration = Duration::from_millis(20);
-/// A paused zone is replaced within this.
+/// The deadline for a failover after a zone is paused.
 const NOTICED_WITHIN: Duration = Duration::from_secs(10);
 /// Maximum failures that are reported with their messages.
 const FAILURES_TOLD: usize = 10;
@@ -54,11 +54,11 @@ pub trait CalmRegion: Send + Sync {
 /// The outcomes of the requests to one resource.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Requests {
-    /// Answered as they should be.
+    /// Requests that succeeded.
     pub done: u64,
     /// Refused, or without an answer.
     pub failed: u64,
-    /// The longest that one took.
+    /// The latency of the slowest request.
     pub longest_ms: u64,
 }
 
@@ -67,13 +67,13 @@ pub struct Requests {
 pub struct CalmVerdict {
     /// How long the clients worked.
     pub seconds: u64,
-    /// By resource.
+    /// The requests' outcomes, by resource.
     pub requests: BTreeMap<String, Requests>,
-    /// Another leader, or another engine, while nothing was broken.
+    /// Leader changes and engine restarts that happened without any fault.
     pub changes: Vec<(u64, String)>,
     /// Requests that failed, the first ones.
     pub failures: Vec<(u64, String)>,
-    /// The latest that a timer of this process fired.
+    /// The longest delay of one of this process's timers, which shows how busy the machine was.
     pub timers_late_ms: u64,
     /// From the pause of a zone until another one led; none when that took too long.
     pub noticed_ms: Option<u64>,
@@ -164,7 +164,7 @@ pub async fn run_calm(
             continue;
         }
         next_poll = Instant::now() + POLL_EVERY;
-        // A region that does not answer shows in its clients' requests.
+        // Ignore errors here: an unresponsive region already shows up as failed client requests.
         if let Ok(state) = region.state().await {
             for change in changes(&known, &state) {
                 tell(ms(start.elapsed()), &change);

@@ -14,18 +14,18 @@ use quorate_oracle::convergence::{ConvergenceVerdict, Items, Write, check_conver
 use crate::dynamodb::Reply;
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT};
 
-/// A prime, so that each client comes by all keys in an order of its own.
+/// The number of keys. It is prime, so that each client's stride visits all keys in a different order.
 const KEYS: u64 = 101;
 /// Every so many writes one is a delete.
 const DELETE_EVERY: u64 = 5;
-/// The regions share this machine's clock, and stamps count its milliseconds.
+/// The clock skew that the checker allows. All regions share this machine's clock, but timestamps have millisecond resolution.
 const SKEW_US: u64 = 2_000;
 const AGREED_WITHIN: Duration = Duration::from_secs(120);
 const POLL_EVERY: Duration = Duration::from_millis(20);
 
 /// A global table of the drill's own. Regions are counted in the order of their names in `regions`.
 pub trait DrillGlobalTable {
-    /// Where it has replicas.
+    /// The regions in which the table has replicas.
     fn regions(&self) -> Vec<String>;
 
     /// Cuts all links between the regions, or restores them.

@@ -138,7 +138,7 @@ pub async fn run_lost_region(
             let ledger = MysqlLedger::prepare(source.target).await?;
             (Arc::new(ledger.at(replica)), Arc::new(ledger))
         };
-    // The ledger's table has arrived.
+    // Wait until the ledger's table has been replicated.
     read_back(promoted.as_ref()).await?;
     let config = WorkloadConfig {
         clients,

@@ -25,7 +25,7 @@ pub struct MemcachedLedger {
 }
 
 impl MemcachedLedger {
-    /// `run` must be new to the node.
+    /// Creates a ledger on a Memcached node. `run` must not have been used on that node before.
     #[must_use]
     pub fn new(node: SocketAddr, run: u32) -> MemcachedLedger {
         MemcachedLedger {

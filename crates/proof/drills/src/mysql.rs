@@ -15,7 +15,7 @@ use crate::workload::{Ledger, Session, WriteEnd};
 
 /// Longest time until a connection is there.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Longest wait for one round trip of a write. Above any failover: a client that hangs is a finding.
+/// Timeout for one round trip of a write. It exceeds any failover, so reaching it means that the client hangs.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Longest time until the rows are read back.
 const READ_TIMEOUT: Duration = Duration::from_secs(120);
@@ -31,7 +31,7 @@ pub struct MysqlLedger {
 }
 
 impl MysqlLedger {
-    /// The same run, in a replica.
+    /// A handle on this run's rows in another database, such as a replica.
     pub(crate) fn at(&self, target: DatabaseTarget) -> MysqlLedger {
         MysqlLedger {
             target,
@@ -99,7 +99,7 @@ struct MysqlSession {
 }
 
 impl MysqlSession {
-    /// Everything before the commit.
+    /// Begins a transaction and inserts the write's row, without committing.
     async fn insert(&mut self, id: WriteId) -> anyhow::Result<()> {
         self.connection.query_drop("BEGIN").await?;
         let insert = format!(
@@ -120,7 +120,7 @@ impl Session for MysqlSession {
             let commit = self.connection.query_drop("COMMIT");
             match tokio::time::timeout(WRITE_TIMEOUT, commit).await {
                 Ok(Ok(())) => WriteEnd::acknowledged(),
-                // A server that ends tells an error, too, while it may have logged the commit.
+                // The outcome is unknown: a server that is shutting down returns an error even if it has logged the commit.
                 Ok(Err(error)) => WriteEnd::unknown(error.to_string()),
                 Err(_) => WriteEnd::unknown(String::from("no answer to the commit in time")),
             }

@@ -20,7 +20,7 @@ use crate::workload::{Ledger, Readable, Reader, Session, WriteEnd};
 
 /// Longest time until a connection is there, TLS and authentication included.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Longest wait for one round trip of a write. Above any failover: a client that hangs is a finding.
+/// Timeout for one round trip of a write. It exceeds any failover, so reaching it means that the client hangs.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Longest time until the rows are read back.
 const READ_TIMEOUT: Duration = Duration::from_secs(120);
@@ -86,7 +86,7 @@ pub struct PostgresLedger {
 }
 
 impl PostgresLedger {
-    /// The same run, in a replica.
+    /// A handle on this run's rows in another database, such as a replica.
     pub(crate) fn at(&self, target: DatabaseTarget) -> PostgresLedger {
         PostgresLedger {
             reads: target.clone(),
@@ -114,7 +114,7 @@ impl PostgresLedger {
         Ok(PostgresLedger { target, reads, run })
     }
 
-    /// The same for a ledger that is read at `reads` while it is written. Ledgers that run side by side differ in `run`.
+    /// As `prepare`, for a ledger that is read at `reads` while it is written. Ledgers that run side by side differ in `run`.
     ///
     /// # Errors
     /// When the database cannot be reached or refuses.
@@ -206,7 +206,7 @@ struct PostgresSession {
 }
 
 impl PostgresSession {
-    /// Everything before the commit.
+    /// Begins a transaction and inserts the write's row, without committing.
     async fn insert(&self, id: WriteId) -> anyhow::Result<()> {
         let id = i64::try_from(id.0)?;
         self.client.batch_execute("BEGIN").await?;
@@ -239,8 +239,8 @@ fn rolled_back(error: &tokio_postgres::Error) -> bool {
         .is_some_and(|db| says_rolled_back(db.parsed_severity(), db.code()))
 }
 
-/// Only an `ERROR` of the classes 23 (a constraint that is checked at commit) and 40 (rolled back) says so. A
-/// session that is ended (`FATAL`, class 57) may have committed: it can be ended while it waits for the standby.
+/// Whether an error proves a rollback. Only an `ERROR` of the classes 23 (a constraint that is checked at commit) and 40 (rolled
+/// back) does. A session that is ended (`FATAL`, class 57) may have committed: it can be ended while it waits for the standby.
 fn says_rolled_back(severity: Option<Severity>, code: &SqlState) -> bool {
     let class = code.code().get(..2);
     severity == Some(Severity::Error)

@@ -13,11 +13,12 @@ use tokio::time::timeout;
 use crate::region::Boxed;
 use crate::workload::{Ledger, Readable, Reader, Session, WriteEnd};
 
-/// A connection to a dead shard waits at its endpoint. The client gives up soon, and asks again who has the key.
+/// A short connect timeout. Connections to a dead shard hang at its endpoint, so the client gives up and looks up the key's owner
+/// again.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 const WAIT_MS: u64 = 1_000;
-/// So many keys are sure to reach each of a few shards.
+/// Maximum keys to try when looking for one on each shard. That is plenty for a few shards.
 const KEYS_TRIED_MAX: usize = 200;
 
 /// A ledger in a group, with or without cluster mode.
@@ -27,14 +28,14 @@ pub struct RedisLedger {
     pub writes: SocketAddr,
     /// The endpoint that readers use.
     pub reads: SocketAddr,
-    /// A key that is not in use.
+    /// The key of the ledger's hash. It must be unused.
     pub key: String,
     /// Whether a write counts as acknowledged only once `WAIT` says that a replica has it.
     pub waits: bool,
 }
 
 impl RedisLedger {
-    /// One such ledger on each of so many shards.
+    /// Creates one ledger like this on each shard of a cluster.
     ///
     /// # Errors
     /// When the cluster does not answer, or has fewer shards.

@@ -14,11 +14,11 @@ use crate::dynamodb::{DrillTable, Reply};
 use crate::fault::{Fault, FaultTarget};
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT};
 
-/// Seconds, and the writes in each.
+/// The load profile: each phase's length in seconds, and its writes per second.
 const PHASES: [(usize, u32); 4] = [(3, 4), (9, 12), (12, 30), (28, 4)];
 const KILL_AT_S: usize = 14;
 
-/// One second, which stands for a minute.
+/// The measurements of one second, which the drill's auto scaling treats as a minute.
 #[derive(Debug, Serialize)]
 struct Second {
     writes: usize,

@@ -28,7 +28,7 @@ pub(crate) type Tell = dyn Fn(u64, &str) + Send + Sync;
 pub(crate) struct FaultTimes {
     /// The fault began to be injected: times are measured from here.
     pub(crate) begun_us: u64,
-    /// The fault was there: only writes begun after this show that it is overcome.
+    /// When the fault was fully in effect. Only writes begun after this prove recovery.
     pub(crate) injected_us: u64,
     /// The clients were told to stop.
     pub(crate) end_us: u64,
@@ -45,15 +45,15 @@ pub struct DrillVerdict {
     pub clients: u32,
     /// Writes that were acknowledged.
     pub acknowledged: u64,
-    /// Acknowledged, and not there at the end.
+    /// Acknowledged writes that were missing at the end.
     pub lost: u64,
-    /// There more than once.
+    /// Writes that were found more than once.
     pub repeated: u64,
-    /// Of unknown outcome: asked to commit, and no answer came.
+    /// Writes of unknown outcome: the commit was sent, and no reply came.
     pub unknown: u64,
     /// Writes of unknown outcome that are present at the end.
     pub unknown_present: u64,
-    /// Failed for sure.
+    /// Writes that definitely failed.
     pub failed: u64,
     /// The longest time without an acknowledged write, from the fault until the clients stopped.
     pub longest_gap_ms: u64,
@@ -61,7 +61,7 @@ pub struct DrillVerdict {
     pub fault_to_first_ack_ms: Option<u64>,
     /// The drill's events, in order.
     pub timeline: Vec<(u64, String)>,
-    /// The whole count.
+    /// The detailed result of the check for lost and duplicated writes.
     pub ledger: LedgerVerdict,
 }
 

@@ -13,7 +13,7 @@ use crate::world::{Flaw, Mode, World};
 
 pub(crate) const KEY: &str = "k";
 const VALUE: &str = "v";
-/// Clients move on to other keys, so that no later write covers a mistake up.
+/// The number of keys in use at a time. Clients move on to new keys, so that later writes cannot hide an error.
 const KEYS_AT_ONCE: u64 = 4;
 const NEW_KEY_EVERY_US: u64 = 400_000;
 
@@ -76,7 +76,7 @@ pub(crate) async fn work(world: Arc<World>, mode: Mode, client: u32) {
             (false, _) => {
                 let value = world.number();
                 match request.write(Some(value)).await {
-                    // The checker then holds the old item of the answer against the order, too.
+                    // Record the put as a compare-and-set, so that the checker also verifies the old item that it returned.
                     (Answer::Done, expected) => {
                         (Action::CompareAndSet { expected, value }, Answer::Done)
                     }

@@ -12,7 +12,7 @@ use crate::world::{Mode, World};
 
 const FAULT_MS_MAX: u64 = 3_000;
 
-/// One fault, and its end.
+/// Injects one random fault, and heals it afterwards.
 pub(crate) async fn strike(world: Arc<World>) {
     let all: Vec<_> = world
         .state()
@@ -61,7 +61,7 @@ pub(crate) async fn strike(world: Arc<World>) {
         }
         _ => {
             seat.log.term.fetch_add(1, Ordering::Relaxed);
-            // The next leader was filled by a snapshot, now and then: that costs real syncs.
+            // Occasionally rebuild the next leader from a snapshot. It is kept rare because it costs real fsyncs.
             if world.mishap(20) {
                 let mut bytes = Vec::new();
                 let mark = seat
@@ -77,7 +77,7 @@ pub(crate) async fn strike(world: Arc<World>) {
 }
 
 fn member(state: MemberState) -> Member {
-    // The protocol goes by members, not by the names of their regions.
+    // Any region name will do: the protocol identifies replicas by member id.
     Member::new(
         "us-east-1".parse::<RegionName>().expect("it is a name"),
         state,
@@ -127,7 +127,7 @@ pub(crate) async fn rearrange(
                 group.advance(peer, MemberState::Gone);
             }
             (Mode::Eventual, 2, 7) => {
-                // It keeps its table, and another one comes at the same time.
+                // One replica leaves but keeps its table, while another joins at the same time.
                 world.state().given_up.insert(peer);
                 group.advance(peer, MemberState::Leaving);
                 group
@@ -135,7 +135,7 @@ pub(crate) async fn rearrange(
                     .insert(MemberId(world.number()), member(MemberState::Creating));
             }
             _ => {
-                // Any region may be asked, once it has heard of the last change.
+                // A membership change may start in any region that has learned of the previous one.
                 let agrees = |other: &Arc<Replica>| {
                     other
                         .record()

@@ -22,7 +22,7 @@ use crate::world::{Flaw, World, held};
 #[derive(Clone)]
 pub(crate) struct Record {
     revision: u64,
-    /// None while the table is in this region alone.
+    /// The global table's membership; none while the table exists only in this region.
     pub(crate) group: Option<Group>,
     pub(crate) serves: bool,
 }
@@ -81,7 +81,7 @@ impl Replica {
         let planner = self.clone();
         let planned = log.clone();
         let sender = self.clone();
-        // Both fail under faults, and go on from the partition's state as a node does.
+        // Both tasks ignore errors from injected faults, and resume from the partition's state, as on a real node.
         tokio::spawn(async move {
             while planner.exists() {
                 let word = planner.word();

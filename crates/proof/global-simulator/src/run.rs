@@ -16,7 +16,8 @@ use crate::{client, faults, streams};
 
 const FAULTS: usize = 30;
 const CLIENTS: u32 = 4;
-/// Long enough for late messages, the last change of members, and the removal of all tombstones.
+/// The fault-free period at the end of a run: long enough for late messages, the last membership change, and the purge of all
+/// tombstones.
 const CALM: Duration = Duration::from_secs(25);
 
 /// The result of one seed's run.
@@ -30,9 +31,9 @@ pub struct Report {
     pub streams: Vec<String>,
     /// Work or garbage that was still left at the end.
     pub unfinished: Vec<String>,
-    /// Writes that were refused for another region's.
+    /// Writes rejected because of a concurrent write in another region.
     pub conflicts: usize,
-    /// Replicas that were made, and that are members in the end.
+    /// The number of replicas created, and the number still members at the end.
     pub replicas: (usize, usize),
 }
 
@@ -86,7 +87,7 @@ pub fn run(seed: u64, mode: Mode, flaw: Option<Flaw>) -> Report {
 }
 
 fn verify(world: &World, home: &Arc<Replica>) -> Report {
-    // Replicas hold the world, so it lets go of them.
+    // Take the state out, to break the reference cycle between the world and its replicas.
     let state = std::mem::take(&mut *world.state());
     let mut members = home
         .record()
@@ -151,7 +152,7 @@ fn items_of(replica: &Replica, unfinished: &mut Vec<String>) -> Items {
             .expect("the store works")
             .found
             .len();
-        // The horizon moves on for as long as a clock is ahead, so the sweep may be behind it.
+        // Ignore the sweep's lag behind the horizon, which keeps advancing while any clock is ahead.
         let mut swept = Sharing::clone(&sharing);
         swept.swept = swept.horizon;
         if left > 0 || swept.has_waste() || sharing.needed() < sharing.next {

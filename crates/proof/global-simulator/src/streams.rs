@@ -29,7 +29,8 @@ pub(crate) fn open(seat: &Seat) {
     assert_eq!(seat.apply(&effect.encode()), Outcome::Applied);
 }
 
-/// A key only moves to partitions that are made later, so parents are read before their children.
+/// Reads a region's stream in the order of its partitions' creation. Keys only move to newer partitions, so parents come before
+/// children.
 fn read(replica: &Replica) -> Stream {
     let mut stream = Stream::new();
     for seat in replica.seats() {
@@ -56,7 +57,7 @@ pub(crate) fn check(replica: &Replica, agreed: &[Write]) -> Vec<String> {
         let [place] = places.collect::<Vec<_>>()[..] else {
             return true;
         };
-        // Before the table was strong, its items came as copies.
+        // Check the predecessor only if it was written in strong mode. Earlier items arrived by backfill.
         let is_agreed = |value: &u64| agreed.iter().any(|other| other.value == Some(*value));
         let before = place.checked_sub(1).map(|at| values[at]);
         write

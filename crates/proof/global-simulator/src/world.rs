@@ -38,7 +38,7 @@ pub enum Flaw {
     MarkDroppedEarly,
     /// A strong read asks no other region.
     ReadAtHome,
-    /// An offer is accepted whatever it was made from.
+    /// A Paxos proposal is accepted without checking the version that it is based on.
     BaseIgnored,
     /// Some regions neither number nor relay writes, as before their upgrade.
     WritesUnnumbered,
@@ -50,7 +50,7 @@ pub(crate) struct State {
     /// Directed links that drop every message.
     pub(crate) cuts: BTreeSet<(MemberId, MemberId)>,
     pub(crate) down: BTreeSet<MemberId>,
-    /// These run on, and what they acknowledge may be lost.
+    /// Replicas that were removed from the table but keep running. Their acknowledged writes may be lost.
     pub(crate) given_up: BTreeSet<MemberId>,
     /// Whether faults and clients have ended.
     pub(crate) is_calm: bool,
@@ -113,7 +113,7 @@ impl World {
         all[held(&self.chance).random_range(0..all.len())].clone()
     }
 
-    /// True once in so many times, until the world is calm.
+    /// Returns true with probability 1/`once_in`, and never once the faults have ended.
     pub(crate) fn mishap(&self, once_in: u64) -> bool {
         !self.state().is_calm && self.below(once_in) == 0
     }

@@ -50,7 +50,7 @@ pub fn check_bank(accounts: &[String], total: i64, reads: &[SnapshotRead]) -> Ba
         verdict.reads += 1;
         let complete = read.balances.len() == accounts.len()
             && accounts.iter().all(|a| read.balances.contains_key(a));
-        // Sums of amounts that a client chose: wider than any of them.
+        // Sum in 128 bits, so that no balances can overflow.
         let sum: i128 = read.balances.values().copied().map(i128::from).sum();
         let torn = complete && sum != i128::from(total);
         verdict.incomplete += u64::from(!complete);

@@ -15,11 +15,11 @@ pub type Items = BTreeMap<String, u64>;
 pub struct Write {
     /// The key.
     pub key: String,
-    /// Where it was made.
+    /// The region in which the write was made.
     pub region: String,
     /// A value unique to this write; none for a delete.
     pub value: Option<u64>,
-    /// The value that it found, where the client was told.
+    /// The previous value that the write replaced, if its response included it.
     pub replaced: Option<u64>,
     /// When it began.
     pub start_us: u64,
@@ -49,7 +49,7 @@ pub struct ConvergenceVerdict {
     pub acknowledged: usize,
     /// Acknowledged writes whose key was written in another region, too.
     pub met: usize,
-    /// For each such key, the region whose write won.
+    /// For each key written in several regions, the region whose write won.
     pub winners: BTreeMap<String, String>,
     /// Keys on which regions disagree.
     pub differing: Vec<String>,

@@ -65,16 +65,16 @@ pub enum FencingBreach {
     NotContained {
         /// The acknowledged write.
         write: WriteId,
-        /// The epoch at which it was.
+        /// The epoch at which the write was acknowledged.
         acknowledged_at: u64,
         /// The later epoch.
         missing_at: u64,
-        /// Its primary.
+        /// The later epoch's primary.
         node: String,
     },
 }
 
-/// Finds every breach of the promise; of the missing writes one for each beginning.
+/// Finds all fencing violations. Reports at most one missing write for each new primary.
 #[must_use]
 pub fn check_fencing(history: &FencingHistory) -> Vec<FencingBreach> {
     let mut nodes: BTreeMap<u64, BTreeSet<String>> = BTreeMap::new();

@@ -9,8 +9,8 @@ use crate::WriteId;
 pub struct Sighting {
     /// Which write.
     pub id: WriteId,
-    /// None if the first read found it. Else the time from its acknowledgement to the read that found it, or to the last
-    /// one that missed it.
+    /// The write's visibility lag; none if the first read found it. Otherwise it is the time from the acknowledgement to the read
+    /// that found it, or to the last one that missed it.
     pub lag_us: Option<u64>,
 }
 

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
 
-/// Steps of the search for one key. A history of a healthy register takes about one step an operation.
+/// Maximum steps of the linearizability search for one key. A history of a healthy register takes about one step an operation.
 const STEPS_MAX: usize = 20_000_000;
 
 /// A client's requested operation.
@@ -73,16 +73,16 @@ pub struct Operation {
 /// The result of the linearizability check.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LinearizabilityVerdict {
-    /// Operations that had a part in it.
+    /// The number of operations that were checked.
     pub operations: u64,
-    /// For each key without such an order, the operation at which every order that was tried ends.
+    /// For each key that is not linearizable, the operation at which the search got stuck.
     pub violations: Vec<Operation>,
     /// Keys for which the search was given up, or in which two operations write one value.
     pub undecided: Vec<String>,
 }
 
 impl LinearizabilityVerdict {
-    /// Whether the promise was kept, as far as it could be decided: wholly.
+    /// Whether every key was proven linearizable. An undecided key counts as a failure.
     #[must_use]
     pub fn is_kept(&self) -> bool {
         self.violations.is_empty() && self.undecided.is_empty()
@@ -121,17 +121,17 @@ enum Effect {
     Saw(Option<u64>),
 }
 
-/// An operation that has a place in the order.
+/// An operation that must be placed in the linearization.
 #[derive(Debug, Clone, Copy)]
 struct Step {
     start_us: u64,
     end_us: u64,
     effect: Effect,
-    /// Which operation of the key's.
+    /// The operation's index in its key's history.
     from: usize,
 }
 
-/// The operations that have a place, by their start; none when a value is written twice.
+/// The operations to linearize, sorted by start time. None if a value is written twice.
 fn steps(operations: &[&Operation]) -> Option<Vec<Step>> {
     let mut written = HashSet::new();
     let mut seen: HashMap<u64, u64> = HashMap::new();
@@ -155,7 +155,7 @@ fn steps(operations: &[&Operation]) -> Option<Vec<Step>> {
     Some(steps)
 }
 
-/// Notes that a value was there at that time; whether that is the earliest.
+/// Records that a value was observed at this time. True if that is its earliest observation.
 fn note(seen: &mut HashMap<u64, u64>, value: u64, at_us: u64) -> bool {
     let first = seen.entry(value).or_insert(u64::MAX);
     let earlier = at_us < *first;
@@ -163,7 +163,7 @@ fn note(seen: &mut HashMap<u64, u64>, value: u64, at_us: u64) -> bool {
     earlier
 }
 
-/// A compare-and-set that nobody answered for, and whose value was seen, has itself seen what it expected.
+/// Infers further observations: if an unanswered compare-and-set's value was seen, then its expected value existed too.
 fn see_through_unknown(operations: &[&Operation], seen: &mut HashMap<u64, u64>) {
     let mut changed = true;
     while changed {
@@ -223,7 +223,7 @@ fn apply(effect: Effect, state: Option<u64>) -> Option<Option<u64>> {
 
 enum Found {
     Order,
-    /// The step that is first in time of those that the longest order leaves out.
+    /// No linearization exists. Holds the earliest operation that the longest partial order leaves out.
     None(usize),
     GivenUp,
 }
@@ -234,9 +234,9 @@ struct Search<'a> {
     taken: Vec<bool>,
     order: Vec<(usize, Option<u64>)>,
     state: Option<u64>,
-    /// The first step that is not taken.
+    /// The index of the first operation that is not yet linearized.
     low: usize,
-    /// Stands for the set of steps that are taken.
+    /// A hash of the set of operations linearized so far.
     sum: u128,
     tried: HashSet<(u128, Option<u64>)>,
 }
@@ -277,7 +277,8 @@ impl Search<'_> {
         Found::GivenUp
     }
 
-    /// The next step from there on that can come next: no other one ended before it began, and the state allows it.
+    /// The next operation from index `from` that can be linearized: no pending one ended before it began, and the register's
+    /// state allows it.
     fn candidate(&self, from: usize) -> Option<usize> {
         let mut first_end = u64::MAX;
         for at in self.low..self.steps.len() {
@@ -296,7 +297,8 @@ impl Search<'_> {
         None
     }
 
-    /// Takes a step, unless this set of steps was left in this state before.
+    /// Linearizes one operation. False if it does not apply, or if the resulting set of operations and state was already
+    /// explored.
     fn take(&mut self, at: usize) -> bool {
         let Some(after) = apply(self.steps[at].effect, self.state) else {
             return false;
@@ -323,7 +325,7 @@ impl Search<'_> {
     }
 }
 
-/// A number that looks random: sets are told apart by the sum of their members' numbers.
+/// A pseudo-random number for an operation. A set of operations is hashed by the XOR of these numbers.
 fn number_of(at: usize) -> u128 {
     let half = |seed: u64| {
         // SplitMix64 (Steele, Lea and Flood, 2014).

@@ -33,9 +33,9 @@ pub enum PromotionBreach {
     NotInSync,
     /// The member lacks acknowledged writes: how many, and the first.
     Lacks {
-        /// How many.
+        /// The number of missing writes.
         count: usize,
-        /// The first.
+        /// The first missing write.
         first: WriteId,
     },
 }

@@ -9,7 +9,7 @@ use quorate_dynamo_store::{HashRange, PartitionKind, PartitionSpec, SplitPlan, T
 #[derive(Debug, Clone)]
 pub(crate) struct Placement {
     pub(crate) range: HashRange,
-    /// The last position of what it began with, before it was split.
+    /// The end of the partition's original hash range, before any split.
     pub(crate) began_with_last: u64,
     pub(crate) voters: BTreeSet<usize>,
     /// The voters, and who is to become one.
@@ -34,7 +34,7 @@ pub(crate) struct Catalog {
     last_number: u64,
 }
 
-/// The table that all is about.
+/// The specification of a partition of the simulated table.
 pub(crate) fn spec(range: HashRange) -> PartitionSpec {
     PartitionSpec {
         table: TableKey(1),
@@ -79,7 +79,7 @@ impl Catalog {
             .map(|(number, placement)| (*number, placement))
     }
 
-    /// Whether a partition, or one that it is about to give birth to, has a place on a node.
+    /// Whether a partition, or the new half of a pending split, is placed on this node.
     pub(crate) fn places(&self, number: u64, node: usize) -> bool {
         self.partitions.iter().any(|(of, placement)| {
             let is_right = placement

@@ -20,7 +20,7 @@ const REGISTERS: u32 = 4;
 const COUNTERS: u32 = 2;
 /// Longest wait for one answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(3_500);
-/// How long an operation is tried that was surely not done.
+/// How long a client retries an operation that definitely had no effect.
 const TRY_FOR_US: u64 = 3_000_000;
 
 /// The outcome of one counted write.
@@ -37,7 +37,7 @@ pub(crate) struct ClientHistory {
     pub(crate) operations: Vec<Operation>,
     /// Items that are written once.
     pub(crate) uniques: BTreeMap<String, Fate>,
-    /// Additions that were acknowledged, and those that nobody knows of.
+    /// For each counter, its acknowledged increments and those of unknown outcome.
     pub(crate) added: BTreeMap<String, (u64, u64)>,
     /// The counters' final values.
     pub(crate) shown: BTreeMap<String, u64>,
@@ -58,7 +58,7 @@ pub(crate) struct Outside {
     hints: Arc<Mutex<BTreeMap<u64, usize>>>,
 }
 
-/// The answer to a request that was tried as often as it was surely not done.
+/// The final outcome of a request that was retried after each definite failure.
 pub(crate) enum Tried {
     Said(Said),
     NotDone,
@@ -145,7 +145,7 @@ impl Outside {
             None => return (0, Tried::NotDone),
         };
         let any = voters[rng.random_range(0..voters.len())];
-        // All clients share the hints. If every read followed them, none would meet a leader that was deposed.
+        // Some reads ignore the shared leader hint. Otherwise none would ever reach a deposed leader.
         let strays = matches!(ask, Ask::Get(..)) && rng.random_bool(0.5);
         let to = hint
             .filter(|n| !strays && voters.contains(n))

@@ -38,7 +38,7 @@ impl Outside {
                     let ask = Ask::Elect(number);
                     let bytes = postcard::to_stdvec(&ask).expect("plain data");
                     self.stage.note(format!("{to} is told to lead {number}"));
-                    // Nobody waits for it.
+                    // Fire and forget: the election's result is not awaited.
                     drop(
                         self.stage
                             .ask(crate::stage::OUTSIDE, to, crate::stage::ASK, bytes),

@@ -57,7 +57,7 @@ impl SimulatedDisk {
         self.state.lock().expect("no holder panics")
     }
 
-    /// Loses power: of what was not synced, the first so many batches are there all the same. How many were lost.
+    /// Simulates a power cut, which keeps a random prefix of the unsynced batches. Returns how many batches were lost.
     pub(crate) fn crash(&self) -> usize {
         let mut state = self.state();
         let waiting = state.unsynced.len();

@@ -110,7 +110,7 @@ pub(crate) struct Items {
 
 impl Drop for Items {
     fn drop(&mut self) {
-        // Of another life nobody reads; what stays goes with the world's folder.
+        // No later incarnation reads this folder. If its removal fails, it goes with the simulation's folder.
         let _ = fs::remove_dir_all(&self.folder);
     }
 }

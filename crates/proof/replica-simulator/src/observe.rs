@@ -20,7 +20,7 @@ pub enum Breach {
         partition: u64,
         /// The node whose state machine diverged.
         node: usize,
-        /// The place of the command in the partition's life.
+        /// The command's position in the partition's sequence of applied commands.
         at: u64,
     },
     /// No order explains what the clients of a key were told.
@@ -49,7 +49,7 @@ pub enum Breach {
         /// Two nodes that differ.
         nodes: (usize, usize),
     },
-    /// Nothing goes on although nothing is broken.
+    /// The system makes no progress, although no fault is active.
     Stuck(String),
     /// A replica does not start although nothing is broken there.
     NotStarted(String),
@@ -79,13 +79,13 @@ impl Chain {
 #[derive(Debug, Default)]
 pub(crate) struct Observed {
     applied: BTreeMap<(u64, u64), u64>,
-    /// By partition, term and node.
+    /// All leaderships seen, as (partition, term, node).
     pub(crate) leaderships: BTreeSet<(u64, u64, usize)>,
     pub(crate) snapshots: u64,
 }
 
 impl Observed {
-    /// A machine's chain has come to this.
+    /// Records a replica's count and hash of applied commands, to detect divergence between replicas.
     pub(crate) fn applied(&mut self, partition: u64, node: usize, chain: Chain) -> Option<Breach> {
         let place = (partition, chain.count);
         let known = *self.applied.entry(place).or_insert(chain.sum);

@@ -40,7 +40,7 @@ fn fill(bytes: &mut [u8]) -> std::io::Result<()> {
     Ok(())
 }
 
-/// The C library's function, for the standard library and for every crate in this program.
+/// Replaces the C library's `getrandom`, for the standard library and every crate in this program.
 #[allow(
     unsafe_code,
     reason = "a symbol of the C library is put in place, and fills memory that its caller names"

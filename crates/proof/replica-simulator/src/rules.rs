@@ -1,6 +1,6 @@
 //! The rules that hosts and their hardware obey, each with a switch that breaks it.
 
-/// The rules of a run. The default keeps all of them.
+/// Switches that each break one safety assumption of the simulation, to show that the checkers notice. All are off by default.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Rules {
     /// The log's disk says that a sync is done and has kept nothing.

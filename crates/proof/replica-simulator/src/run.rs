@@ -9,7 +9,7 @@ use crate::world::World;
 
 /// How long things break, in the world's time.
 const FAULTS_US: u64 = 16_000_000;
-/// How long it may take until all is quiet once they do not.
+/// How long the system may take to settle after the faults end.
 const RECOVERY_US: u64 = 60_000_000;
 
 /// The result of a run.
@@ -29,7 +29,7 @@ pub struct Ran {
     pub snapshots: u64,
     /// Partitions at the end.
     pub partitions: u64,
-    /// Messages.
+    /// The number of network messages in the run.
     pub messages: u64,
     /// From the end of the faults until all was quiet.
     pub recovered_ms: u64,

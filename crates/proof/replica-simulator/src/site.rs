@@ -148,7 +148,7 @@ impl Site {
                 if replica.group().leadership().own {
                     let group = replica.group().clone();
                     tokio::spawn(async move {
-                        // Whether it is granted is what the leases are watched for.
+                        // The result is ignored: the simulation checks the replicas' leases directly.
                         let _ = group.read_permit(Duration::from_millis(600)).await;
                     });
                 }

@@ -14,11 +14,11 @@ use tokio::sync::oneshot;
 
 use crate::observe::Breach;
 
-/// Where clients and the controller are, as a place in the network.
+/// The network address of the simulated clients and controller.
 pub(crate) const OUTSIDE: usize = 99;
-/// The method of questions from outside.
+/// The RPC method for requests from the simulated clients and controller.
 pub(crate) const ASK: &str = "simulated.ask";
-/// Lines of the story that are kept.
+/// Maximum lines kept in a run's event log.
 const STORY_LINES_MAX: usize = 20_000;
 
 pub(crate) type Called = Result<Vec<u8>, CallError>;
@@ -90,7 +90,7 @@ pub(crate) struct Scene {
 
 impl Scene {
     fn digest(&mut self, line: &str) {
-        // FNV-1a: only told apart, never attacked.
+        // FNV-1a is enough: the hash only tells runs apart, and needs no cryptographic strength.
         for byte in line.as_bytes() {
             self.hash = (self.hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01B3);
         }
@@ -179,7 +179,7 @@ impl Scene {
         self.post(due_us, message);
     }
 
-    /// Of some questions that do not arrive, whoever asked is told so.
+    /// For one in four dropped requests, returns an "unreachable" error instead of silence.
     pub(crate) fn refuse_some(&mut self, message: Message) {
         let told = self.rng.random_range(0..4) == 0;
         if let Message::Question {

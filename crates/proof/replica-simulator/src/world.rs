@@ -33,7 +33,7 @@ pub(crate) struct Clocked {
     base: Instant,
     /// How much of its time has passed.
     own_us: u64,
-    /// Steps of its clock to a thousand of the world's.
+    /// The clock's rate, in thousandths of true simulated time.
     rate: u64,
     carry: u64,
 }
@@ -72,7 +72,7 @@ impl Clocked {
             .block_on(async { tokio::time::sleep_until(until).await });
     }
 
-    /// Time has passed in which it did not run.
+    /// Advances the clock without running any task, as for a paused process.
     fn jump(&mut self, world_us: u64) {
         self.pass(world_us);
         simulate_clock(self.base);
@@ -119,7 +119,7 @@ pub(crate) struct World {
     pub(crate) people: Clocked,
     pub(crate) catalog: Arc<Mutex<Catalog>>,
     pub(crate) observed: Arc<Mutex<Observed>>,
-    /// Cuts that end, and when.
+    /// The active network cuts: when each ends, and its two nodes.
     pub(crate) cuts: Vec<(u64, usize, usize)>,
     pub(crate) next_fault_us: u64,
     pub(crate) weather_until_us: u64,
@@ -129,7 +129,7 @@ pub(crate) struct World {
     folder: TempDir,
 }
 
-/// Where files in memory are, if there are.
+/// Creates a temporary folder, on a memory file system if there is one.
 fn new_folder() -> io::Result<TempDir> {
     let memory = std::path::Path::new("/dev/shm");
     if memory.is_dir() {
@@ -164,7 +164,7 @@ impl World {
         let nodes: Vec<Node> = nodes.collect();
         let mut catalog = Catalog::default();
         let preferred = rng.random_range(0..3);
-        // A slow clock at the leader is what makes its lease long.
+        // When testing clock drift, prefer node 0: only a slow clock at the leader makes its lease too long.
         let preferred = if rules.clocks_apart { 0 } else { preferred };
         catalog.create(BTreeSet::from([0, 1, 2]), preferred);
         let catalog = Arc::new(Mutex::new(catalog));
@@ -260,7 +260,7 @@ impl World {
         let Life { clock, site } = life;
         simulate_clock(clock.base);
         if self.rng.random_range(0..4) == 0 {
-            // Everything had reached the disk.
+            // In one crash out of four, the item store happens to be fully flushed.
             if let Err(e) = site.items.flush() {
                 self.stage.note(format!("{index}: {e}"));
             }

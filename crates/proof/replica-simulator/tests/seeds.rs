@@ -110,7 +110,7 @@ fn end((seed, child): (u64, Child)) -> RunSummary {
     }
 }
 
-/// Runs seeds, a few at a time, until one is enough.
+/// Runs seeds a few at a time, until one's result meets the stop condition.
 fn run_seeds(
     seeds: impl Iterator<Item = u64>,
     broken: &str,
@@ -187,31 +187,31 @@ fn the_same_seed_is_the_same_run() {
     }
 }
 
-/// A replica whose log had lost its note of a snapshot did not start.
+/// Regression test: a replica failed to start after its log lost the record of a snapshot.
 #[test]
 fn a_replica_starts_after_its_log_lost_the_note_of_a_snapshot() {
     check([60, 78].into_iter());
 }
 
-/// A voter with less of the log kept those from being elected that had more.
+/// Regression test: a voter with a shorter log kept those with longer logs from being elected.
 #[test]
 fn a_voter_with_less_of_the_log_makes_way() {
     check([57, 81].into_iter());
 }
 
-/// A follower was never told of the last commit; a voter with a higher vote was never heard.
+/// Regression test: a follower never learned of the last commit, and the leader never learned of a voter's higher term.
 #[test]
 fn who_missed_the_last_message_is_told_again() {
     check([47, 87].into_iter());
 }
 
-/// A condition was refused because of a write that a split had turned away.
+/// Regression test: a condition failed because of a pipelined write that a split had then rejected.
 #[test]
 fn a_refusal_does_not_rest_on_a_write_that_a_split_turned_away() {
     check([49, 127, 202, 250].into_iter());
 }
 
-/// Within the seeds a breach is seen whose name begins with one of these.
+/// Asserts that, with one safety rule broken, some seed shows a violation whose name starts with one of `expected`.
 fn caught(broken: &str, expected: &[&str]) {
     let mut seen = None;
     run_seeds(1..=BROKEN_SEEDS_MAX, broken, |told| {

@@ -382,7 +382,7 @@ impl World {
             return Vec::new();
         };
         let mut effects = self.copy_afresh(from, facts.lineage.epoch.0);
-        // The engine runs on while the copy is made, and may follow again by then.
+        // Check again before stopping the engine: it keeps running during the copy, and may have resumed replication.
         let made = effects.iter().position(|e| *e == Effect::StopEngine);
         effects.insert(made.unwrap_or_default(), Effect::CheckSilent);
         effects

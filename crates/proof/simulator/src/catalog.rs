@@ -113,7 +113,7 @@ impl World {
             return;
         }
         if self.unlucky(60) {
-            // It is in the leader's log, and the quorum takes its time: the asker gives up meanwhile.
+            // Simulate a slow quorum: the proposal is in the leader's log, but commits after its caller has given up.
             let later = self.pick(100, 4_000);
             self.after(later, Event::Propose(proposal));
             return;
@@ -161,7 +161,7 @@ impl World {
         }
     }
 
-    /// A view never goes back.
+    /// Updates a node's view of the catalog, unless the given state is older.
     pub(crate) fn see(&mut self, node: usize, store: Store) -> bool {
         let newer = store.revision() > self.nodes[node].view.revision()
             && !self.nodes[node].is_view_stalled;

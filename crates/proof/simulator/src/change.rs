@@ -19,7 +19,7 @@ pub(crate) enum Change {
     Address,
     /// Writes the record as it is, so that every conditional write that was decided before fails.
     Claim,
-    /// A new incarnation of a standby, unless it may be promoted.
+    /// Gives a standby a new incarnation, unless it is currently promotable.
     Anew,
     RolledBack,
     Serving(u64),
@@ -30,7 +30,7 @@ pub(crate) enum Change {
 }
 
 impl World {
-    /// A read barrier's answer: a change is made on what was read.
+    /// Handles the reply to a read barrier, by proposing the agent's change on the state that was read.
     pub(crate) fn newest(&mut self, node: usize, turn: u64, store: Store) {
         if self.nodes[node].agent.turn != turn {
             return;

@@ -91,7 +91,7 @@ impl World {
         let decision = decide_failover(&FailoverFacts {
             topology: &seen,
             desired: Desired::Running,
-            // The one that is named changes places first.
+            // A failover order that names the second standby waits until that one has become the synchronous standby.
             order: database.order.as_ref().filter(|_| !database.names_second),
             primary_alive: is_alive(seen.primary.as_ref()?),
             standby_alive: seen.standby().is_some_and(|(node, _)| is_alive(node)),
@@ -171,7 +171,7 @@ impl World {
         avoid.extend(topology.second.iter().map(NodeId::zone));
         if let Some((standby, _)) = topology.standby() {
             if self.rules.two_standbys {
-                // Each zone has its member: no other one can have the standby.
+                // With two standbys every zone already has a member, so no zone is free for a replacement.
                 return None;
             }
             let silent_ms = silent_since[index_of(standby)].map_or(0, |since| self.now - since);

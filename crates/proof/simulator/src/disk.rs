@@ -25,7 +25,7 @@ pub(crate) struct Disk {
     pub(crate) data: Option<Data>,
     pub(crate) half_rewound: bool,
     pub(crate) marker: Option<Marker>,
-    /// A whole copy beside that one, which is to replace it.
+    /// A complete new copy of the data, which is to replace the current one.
     pub(crate) fresh: Option<Data>,
 }
 
@@ -55,7 +55,7 @@ impl Data {
         self.history.last().map_or(0, |(number, _)| *number)
     }
 
-    /// Leaves the parent's history.
+    /// Starts a new timeline, as a promotion does.
     pub(crate) fn promote(&mut self) {
         self.history.push((self.timeline() + 1, self.log.len()));
     }
@@ -80,7 +80,7 @@ impl Data {
             .is_some_and(|end| follower.log.len() <= end)
     }
 
-    /// `pg_rewind` against a source: what changes. By timelines, not by contents, as the tool goes.
+    /// Whether `pg_rewind` would rewind this copy against `source`. Like the tool, it compares timelines and not contents.
     pub(crate) fn needs_rewind(&self, source: &Data) -> bool {
         self.timeline() != source.timeline() && !source.can_feed(self)
     }

@@ -15,12 +15,12 @@ use crate::world::{Event, World};
 
 /// How long the agent waits for its engine in one effect.
 const BARRIER_TIMEOUT_MS: u64 = 10_000;
-/// How long it waits for the catalog.
+/// How long the agent waits for the catalog.
 pub(crate) const PATIENCE_MS: u64 = 2_000;
 /// Pause after an effect that failed.
 const RETRY_MS: u64 = 200;
 
-/// One effect.
+/// One atomic action of an agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effect {
     /// The agent does nothing for so long, as when its disk is slow.
@@ -36,11 +36,11 @@ pub(crate) enum Effect {
     RemoveData,
     /// Goes on only while the follower gets no stream.
     CheckSilent,
-    /// The fresh copy takes the place of the present one: it follows this epoch.
+    /// Replaces the present copy with the fresh one, which follows the primary of this epoch.
     TakeFresh(u64),
     InitData,
     Copy(usize),
-    /// Half of a rewind, then the whole: a crash between leaves a copy that is not whole.
+    /// Begins a rewind from this node. A crash before the rewind finishes leaves an inconsistent copy.
     Rewind(usize),
     FinishRewind(usize),
     FinishCopy(usize),
@@ -62,11 +62,11 @@ pub(crate) enum Effect {
 
 /// How an effect ended.
 enum Ended {
-    /// The next one, after so long.
+    /// The effect is done; the next one runs after this many milliseconds.
     Next(u64),
     /// Retry the same effect shortly: a condition does not hold yet.
     Again,
-    /// An answer will come.
+    /// The agent waits for the reply to its request.
     Await,
     /// Not done; the agent polls again after a pause.
     Failed,
@@ -101,7 +101,8 @@ impl World {
         }
     }
 
-    /// Drops the plan; what an interrupted barrier named is taken back, as its `Undo` does.
+    /// Drops the agent's queued effects. An interrupted sync barrier restores the previous synchronous standby, as its `Undo`
+    /// does.
     pub(crate) fn abandon(&mut self, node: usize) {
         let agent = &mut self.nodes[node].agent;
         let in_barrier = agent
@@ -219,7 +220,8 @@ impl World {
         Ended::Failed
     }
 
-    /// As `Member::take_fresh`: not while the copy that goes may be promoted, or once it has been.
+    /// Replaces a standby's data with the fresh copy, like `Member::take_fresh`. Fails if the standby is promotable or was
+    /// promoted.
     fn take_fresh(&mut self, node: usize, epoch: u64) -> Ended {
         let topology = database(&self.nodes[node].view).map(|d| d.record.topology);
         let own = node_id(node);

@@ -16,7 +16,7 @@ pub(crate) enum SyncName {
 /// How an engine ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Exit {
-    /// By itself.
+    /// The engine exited without being killed.
     Crashed,
     /// Killed by its guard or its agent.
     Killed,
@@ -28,7 +28,7 @@ pub(crate) struct Peer {
     pub(crate) connection: u64,
     /// The follower's last reported flush position; none before its first report.
     pub(crate) flushed: Option<usize>,
-    /// Where to send from.
+    /// The log position from which the upstream sends next.
     pub(crate) from: usize,
     pub(crate) heard_at: u64,
 }
@@ -52,7 +52,7 @@ pub(crate) struct Engine {
     pub(crate) upstream: Option<usize>,
     pub(crate) connection: Option<(u64, u64)>,
     pub(crate) heard_at: u64,
-    /// Whether the guard ends it with the lease, and when, by the node's clock.
+    /// Whether the guard kills the engine when the lease expires, and that deadline by the node's clock.
     pub(crate) fenced: bool,
     pub(crate) deadline: Local,
     /// The end of the log when every commit was seen to wait.
@@ -78,7 +78,7 @@ impl Engine {
         }
     }
 
-    /// Writes that need not wait any longer, taken out of those that wait.
+    /// Removes and returns the waiting writes that can be acknowledged.
     pub(crate) fn release(&mut self) -> Vec<u64> {
         let upto = match self.sync {
             None => usize::MAX,

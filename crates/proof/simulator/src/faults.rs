@@ -36,7 +36,7 @@ impl World {
         let lasts = if self.unlucky(600) {
             self.pick(50, 3_000)
         } else if self.unlucky(80) {
-            // Longer than a follower bears silence.
+            // This fault outlasts a follower's replication timeout.
             self.pick(15_000, 40_000)
         } else {
             self.pick(3_000, 14_000)
@@ -157,8 +157,8 @@ impl World {
         self.after(lasts, Event::Heal(Fault::Cut(pair.0, pair.1)));
     }
 
-    /// A declaration "in sync" is sent: it comes late, the standby is cut off, and the primary dies soon after it has
-    /// come, in half of the cases after an earlier short death. Returns how late.
+    /// Injects faults around a declaration that the standby is in sync. The declaration is delayed, the standby is cut off, and
+    /// the primary dies soon after it has come, in half of the cases after an earlier short death. Returns the delay.
     pub(crate) fn ambush_declaration(&mut self, primary: usize, standby: usize) -> u64 {
         let late = self.pick(2_200, 5_000);
         let away = self.pick(8_000, 12_000);
@@ -172,10 +172,10 @@ impl World {
         late
     }
 
-    /// A standby is about to be waited for: the process of its node stops, while its engine streams on, and the primary's
-    /// agent is held up until the controller is about to place the standby elsewhere. So the agent waits for the old one
-    /// when it hears of the other. Then the primary dies. Returns how long the agent is held up; its node's voter goes on,
-    /// as there is no quorum without it.
+    /// Injects faults just before a sync barrier. The standby's node process pauses while its engine streams on. The primary's
+    /// agent stalls until the controller is about to replace the standby, so it hears of the new standby while waiting for the
+    /// old one. Then the primary dies. Returns how long the agent stalls; its node's voter runs on, as there is no quorum without
+    /// it.
     pub(crate) fn ambush_barrier(&mut self, primary: usize, standby: usize) -> u64 {
         let held_up = self.pick(7_700, 8_300);
         let away = self.pick(8_000, 12_000);
@@ -185,7 +185,7 @@ impl World {
         held_up
     }
 
-    /// The catalog's leader is alone for about as long as sessions last.
+    /// Partitions the catalog's leader from the other nodes for about one session timeout.
     fn isolate_leader(&mut self) {
         let Some(leader) = self.region.leader else {
             return;
@@ -259,7 +259,7 @@ impl World {
         }
     }
 
-    /// No further faults: everything becomes whole.
+    /// Stops injecting faults, and heals the active ones.
     pub(crate) fn calm(&mut self) {
         self.faulty = false;
         self.cut.clear();

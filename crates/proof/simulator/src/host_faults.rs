@@ -1,13 +1,13 @@
-//! Faults of one host while all copies are whole: its disk goes back in time, or it cannot follow the catalog.
+//! Faults of one host while all copies are healthy: its disk goes back in time, or it cannot follow the catalog.
 
 use crate::observe::Breach;
 use crate::record::{NODES, database, index_of};
 use crate::run::{RECOVERY_MS, is_whole, state_of};
 use crate::world::World;
 
-/// While two hosts are well, writes resume within this.
+/// While two hosts are healthy, writes must resume within this time.
 const RESUME_MS: u64 = 10_000;
-/// A lease has run out by then.
+/// The time after which an unrenewed lease has certainly expired.
 const LAPSED_MS: u64 = 3_000;
 
 impl World {

@@ -19,19 +19,19 @@ pub(crate) struct Local(pub(crate) u64);
 pub(crate) struct Agent {
     /// Effects still to be carried out.
     pub(crate) queue: VecDeque<Effect>,
-    /// Raised with each plan and each answer: an answer or a timeout of an older one is not for us.
+    /// A counter that grows with each plan and each reply. Replies and timeouts that carry an older value are ignored.
     pub(crate) turn: u64,
     pub(crate) busy: bool,
     /// The time and the sequence number of the next poll.
     pub(crate) inspect: Option<u64>,
     pub(crate) poll_token: u64,
     pub(crate) attempts: u32,
-    /// The run of the engine that it knows of.
+    /// The id of the engine run that the agent knows of.
     pub(crate) engine: Option<u64>,
     pub(crate) crashed: bool,
     /// The standby that PostgreSQL waits for: node and incarnation.
     pub(crate) waits_for: Option<(usize, u32)>,
-    /// A declaration "in sync" was sent, and no later word of the catalog denies it.
+    /// Whether the agent has declared the standby in sync, and no later catalog state contradicts that.
     pub(crate) promised: bool,
     pub(crate) well_at: Option<u64>,
     pub(crate) seen_flushed: Option<usize>,
@@ -45,7 +45,7 @@ pub(crate) struct Leading {
     pub(crate) table: SessionTable,
     /// Since when each node is silent, by the world's clock.
     pub(crate) silent_since: [Option<u64>; 3],
-    /// A decision is on its way until then.
+    /// The time until which the controller waits for its pending proposal.
     pub(crate) busy_until: u64,
 }
 

@@ -13,10 +13,10 @@ use tokio::time::Instant;
 use crate::record::{Database, database, index_of, node_id};
 use crate::world::{Event, World};
 
-/// How many lines of the story are kept.
+/// How many lines of the event trace are kept.
 const STORY_LINES_MAX: usize = 400;
 
-/// How long after a node was wrongly taken for ended its successor may still begin because of that.
+/// For this long after a node was wrongly considered dead, a new primary's start is attributed to that mistake.
 const WRONG_FOR_MS: u64 = 5_000;
 
 /// A promise that was broken.
@@ -28,34 +28,34 @@ pub enum Breach {
     Fencing(FencingBreach),
     /// A member was promoted that should not have been.
     Promotion(PromotionBreach),
-    /// A primary of an older epoch still ran when its successor, named because its zone was silent, began.
+    /// Split brain: a primary whose zone was silent still ran when its successor began to lead.
     ServesBeside {
         /// The older primary's node.
         old: String,
         /// The newer epoch.
         epoch: u64,
     },
-    /// A whole copy was removed though no other had taken its place.
+    /// A complete copy was removed before another had replaced it.
     ThrownAway {
-        /// The node that had it.
+        /// The node that held the copy.
         node: String,
     },
-    /// A copy that was made afresh has the number of an earlier one: what was said of that one holds for it.
+    /// A fresh copy reuses an earlier copy's incarnation number, so stale statements about the earlier copy apply to it.
     SameLife {
-        /// The node that took it.
+        /// The node that made the copy.
         node: String,
-        /// The number.
+        /// The reused incarnation number.
         incarnation: u32,
     },
-    /// The catalog took the word of a primary that had been replaced: it names that one's epoch as served, or forgot a failover
-    /// that is not over.
+    /// The catalog accepted a write from a replaced primary: it records the old epoch as served, or forgot an unfinished
+    /// failover.
     Outdated {
         /// The present primary's epoch.
         epoch: u64,
     },
-    /// A primary was taken for ended whose engine ran.
+    /// A primary was considered dead although its engine was running.
     Needless {
-        /// Its node.
+        /// The node of that primary.
         old: String,
     },
     /// The database did not come back after the faults had ended.
@@ -105,7 +105,7 @@ impl Observed {
         self.story.push(format!("{now:>7} {}", line()));
     }
 
-    /// A client begins a write: unknown until something is heard of it.
+    /// Records that a client begins a write, whose outcome is unknown until a reply arrives.
     pub(crate) fn attempt(&mut self, now: u64) -> u64 {
         self.next += 1;
         let id = WriteId(self.next);
@@ -192,7 +192,8 @@ impl World {
                 self.breach(Breach::Needless { old });
             }
         }
-        // The catalog cannot know that yet. The checks of its beginning show that it never leads.
+        // The catalog cannot know yet that the disk was rolled back. The checks at an engine's start show that this node never
+        // leads.
         if self.nodes[index_of(node)].has_older_disk {
             return;
         }
@@ -209,7 +210,7 @@ impl World {
         }
     }
 
-    /// A copy was made afresh, and takes the place of what a node had.
+    /// Records that a node has made a fresh copy, and checks that its incarnation number is new.
     pub(crate) fn observe_life(&mut self, node: usize, incarnation: u32) {
         if !self.observed.lives.insert((node, incarnation)) {
             let node = node_id(node).to_string();
@@ -237,7 +238,7 @@ impl World {
             return;
         };
         if self.now - self.taken_for_ended[old] <= WRONG_FOR_MS {
-            // Nobody's session ran out: the old one is to hear of it within a lease.
+            // The failover did not wait for a session timeout, so the old primary gets one lease period to learn of it.
             let lease = self.lease.lease_ms + self.lease.margin_ms;
             self.after(lease, Event::Outlived(old, epoch));
         } else {
@@ -245,7 +246,7 @@ impl World {
         }
     }
 
-    /// Whether a primary of an older epoch still runs.
+    /// Records a violation if a primary of an older epoch still runs on the node `old`.
     pub(crate) fn observe_outlived(&mut self, old: usize, epoch: u64) {
         let engine = self.nodes[old].engine.as_ref();
         let leads = engine.is_some_and(|e| e.leads && e.epoch < epoch);
@@ -263,7 +264,7 @@ impl World {
         self.observed.breaches.push(breach);
     }
 
-    /// The checks of the end, on the data of the primary that the catalog names.
+    /// Runs the final checks on the data of the primary that the catalog names.
     pub(crate) fn verify(&mut self) {
         for breach in check_fencing(&self.observed.fencing) {
             self.breach(Breach::Fencing(breach));

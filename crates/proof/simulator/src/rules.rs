@@ -1,6 +1,6 @@
 //! Which rules a world plays by: the product's, or with one of them broken, to show that the checkers see it.
 
-/// Every field that is true breaks one rule, but for the first three.
+/// Switches of a simulation. The first three choose the scenario; each other one breaks a safety rule on purpose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Rules {
     /// Engines are of a version whose first commits do not wait for the standby that they are started with.
@@ -13,7 +13,7 @@ pub struct Rules {
     pub trust_older_disks: bool,
     /// A node renews its session although its view has not reached the last answer.
     pub renew_without_view: bool,
-    /// A leader of a version that waits late is started with its standby in sync all the same.
+    /// A primary whose first commits skip synchronous replication starts while its standby still counts as in sync.
     pub trust_first_commits: bool,
     /// A standby is promoted whatever the catalog says of it.
     pub promote_unsynced: bool,
@@ -33,7 +33,7 @@ pub struct Rules {
     pub write_address_once: bool,
     /// A copy is removed before the one that replaces it is made.
     pub remove_before_copy: bool,
-    /// A standby that was replaced removes its copy before the other one is whole.
+    /// A standby that was replaced removes its copy before its replacement is complete.
     pub leave_at_once: bool,
     /// A deposed leader's controller forwards its decisions to the new leader.
     pub forward_decisions: bool,

@@ -9,13 +9,13 @@ use crate::world::World;
 
 /// How long things break, in milliseconds of the world.
 const FAULTS_MS: u64 = 60_000;
-/// How long the database may take to be available and in sync once they do not.
+/// How long the database may take to be available and in sync after the faults end.
 pub(crate) const RECOVERY_MS: u64 = 90_000;
-/// How long writers go on after that.
+/// How long clients keep writing after the database has recovered.
 const AFTERWARDS_MS: u64 = 2_000;
 /// How long the standby is away at the end.
 const ALONE_MS: u64 = 20_000;
-/// Within this a primary without its standby acknowledges writes again, though its engine may have ended as well.
+/// The time within which a primary that lost its standby must acknowledge writes again, even if its engine crashed too.
 const ALONE_WITHIN_MS: u64 = 12_000;
 /// Time for resumed nodes to finish their pending work.
 const SETTLES_MS: u64 = 1_000;
@@ -77,7 +77,7 @@ pub fn run_seed(seed: u64, rules: Rules) -> Ran {
     }
 }
 
-/// The standby goes, and in half of the worlds the primary's engine ends soon after it. The primary must not wait for ever.
+/// Kills the standby, and in half of the runs the primary's engine soon after. Checks that the primary resumes writes.
 fn go_on_alone(world: &mut World) {
     let settled_at = world.now + SETTLES_MS;
     while world.now < settled_at || !is_whole(world) {
@@ -123,7 +123,7 @@ pub(crate) fn is_whole(world: &World) -> bool {
     leads && all_run && topology.is_serving() && topology.in_sync && database.record.order.is_none()
 }
 
-/// Why nothing goes on: what the catalog says, and each node in a line.
+/// Describes a stuck run: the catalog's record, and one line for each node.
 pub(crate) fn state_of(world: &World) -> String {
     let mut text = format!("{:?}", database(&world.region.store).map(|d| d.record));
     for (index, node) in world.nodes.iter().enumerate() {

@@ -1,4 +1,5 @@
-//! Renewals: a node counts from the sending, the leader from the receipt and only after its quorum confirmed it.
+//! Lease renewals. A node counts its lease from sending the request; the leader counts from receipt, once a quorum has confirmed
+//! it.
 
 use quorate_control::{Observations, Store};
 
@@ -80,7 +81,7 @@ impl World {
             return;
         };
         let run = engine.run;
-        // One more, so that rounding never fires the timer early.
+        // Add one millisecond, so that rounding never fires the timer early.
         let at = engine.deadline.0 * 1_000 / self.nodes[node].rate + 1;
         self.after(at.saturating_sub(self.now), Event::Guard(node, run));
     }

@@ -1,10 +1,10 @@
-//! Streaming between engines. A connection is a number: what belongs to an older one is dropped.
+//! Streaming between engines. Connections are numbered, and messages of older connections are dropped.
 
 use crate::engine::{Peer, SyncName};
 use crate::record::NODES;
 use crate::world::{Event, World};
 
-/// How long either end bears silence.
+/// The idle timeout at both ends of a replication stream.
 const STREAM_SILENCE_MS: u64 = 3_000;
 
 impl World {
@@ -57,7 +57,7 @@ impl World {
         }
     }
 
-    /// A message of a stream: late while standbys are slow, never reordered in effect, lost with its connection.
+    /// Delivers a replication message after a random delay, or drops it if the two zones are partitioned.
     fn wire(&mut self, from: usize, to: usize, event: Event) {
         if !self.linked(from, to) {
             return;
@@ -178,7 +178,7 @@ impl World {
         self.release(to);
     }
 
-    /// Acknowledges what need not wait any longer.
+    /// Acknowledges the writes that no longer wait for a standby.
     pub(crate) fn release(&mut self, node: usize) {
         let Some(engine) = self.nodes[node].engine.as_mut() else {
             return;

@@ -23,9 +23,9 @@ pub(crate) struct Proposal {
     pub(crate) txn: Txn,
     /// The response's recipient: the agent's turn; none for the controller.
     pub(crate) turn: Option<u64>,
-    /// The term in which it must be made, if that matters.
+    /// The Raft term in which the proposal must be made, if that matters.
     pub(crate) term: Option<u64>,
-    /// Until when it is tried while no quorum answers.
+    /// The deadline for retrying the proposal while no quorum answers.
     pub(crate) until: u64,
 }
 
@@ -54,7 +54,8 @@ pub(crate) enum Event {
     Renew(usize),
     /// A renewal reaches the leader: node, its incarnation, when it was sent by its clock, to whom.
     Renewal(usize, u32, Local, usize),
-    /// The leader asks its quorum: as above, when it was received by its clock, in which term.
+    /// The leader confirms a renewal with its quorum: the renewal's fields, the time of receipt by the leader's clock, and the
+    /// term.
     Confirm(usize, u32, Local, usize, Local, u64),
     /// The leader's answer: when the renewal was sent, and the catalog that the view must reach.
     Renewed(usize, Local, Store),
@@ -74,9 +75,9 @@ pub(crate) enum Event {
     Guard(usize, u64),
     /// A reload takes effect: node, run, what it names.
     Reload(usize, u64, Option<SyncName>),
-    /// A primary that was wrongly taken for ended has had time to hear of its successor's epoch.
+    /// A primary that was wrongly considered dead has had time to hear of its successor's epoch.
     Outlived(usize, u64),
-    /// A node that was taken for ended answers.
+    /// A node that was considered dead answers.
     Answers(usize),
     /// A client writes.
     Write,
@@ -91,7 +92,7 @@ pub(crate) enum Event {
 }
 
 impl Event {
-    /// The node whose process must run for it to happen.
+    /// The node whose process must run for this event to happen.
     fn process(&self) -> Option<usize> {
         match self {
             Event::Poll(n, _)
@@ -109,7 +110,7 @@ impl Event {
         }
     }
 
-    /// The node whose engine or guard must run for it to happen.
+    /// The node whose engine or guard must run for this event to happen.
     fn zone(&self) -> Option<usize> {
         match self {
             Event::Guard(n, _) | Event::Reload(n, ..) | Event::Stream(n) => Some(*n),
@@ -134,9 +135,9 @@ pub(crate) struct World {
     pub(crate) cut: BTreeMap<(usize, usize), u32>,
     /// When processes were seen to have ended, rightly or not.
     pub(crate) ended: [Option<u64>; NODES],
-    /// When nodes were last taken for ended wrongly.
+    /// When each node was last wrongly considered dead.
     pub(crate) taken_for_ended: [u64; NODES],
-    /// Whether things break.
+    /// Whether faults are being injected.
     pub(crate) faulty: bool,
     pub(crate) observed: Observed,
     /// Numbers for runs of engines and connections.
@@ -149,7 +150,7 @@ pub(crate) struct World {
 impl World {
     pub(crate) fn new(seed: u64, rules: Rules) -> World {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        // Two clocks differ by less than the margin allows: 2000/1800.
+        // Clock rates differ by less than the ratio that the lease's safety margin allows: 2000/1800.
         let nodes = (0..NODES)
             .map(|_| Node::new(rng.random_range(955..=1_045)))
             .collect();
@@ -188,7 +189,7 @@ impl World {
         self.after(8_000, Event::Break);
     }
 
-    /// Something happens after so many milliseconds.
+    /// Schedules an event `ms` milliseconds from now.
     pub(crate) fn after(&mut self, ms: u64, event: Event) {
         self.order += 1;
         let key = (self.now + ms.max(1), self.order);
@@ -196,7 +197,7 @@ impl World {
         self.events.insert(key, event);
     }
 
-    /// True with this chance in a thousand, while things break.
+    /// True with this chance in a thousand, while faults are being injected.
     pub(crate) fn unlucky(&mut self, of_thousand: u32) -> bool {
         self.faulty && self.rng.random_range(0..1_000) < of_thousand
     }
@@ -233,7 +234,7 @@ impl World {
         self.after(delay, event);
     }
 
-    /// Lets the next thing happen.
+    /// Runs the next event.
     pub(crate) fn step(&mut self) {
         let Some(Reverse(key)) = self.queue.pop() else {
             return;

@@ -37,7 +37,7 @@ impl World {
         }
     }
 
-    /// Where the endpoint leads, as the gateway sees it: it has a target while the primary serves.
+    /// The node that the gateway routes the endpoint to; none while no primary serves.
     fn endpoint(&self) -> Option<usize> {
         let topology = database(&self.gateway)?.record.topology;
         topology

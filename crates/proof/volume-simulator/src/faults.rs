@@ -177,7 +177,7 @@ impl World {
         let Some(place) = stage.chance.pick(&members) else {
             return;
         };
-        // A keeper's pages lie on the disk that has its siblings' logs.
+        // A group's copies on one node share their pages and their disk, so they are lost together.
         let shares_disk = |other: &Place| {
             !stage.rules.without_page_holders && stage.places.get(other) == stage.places.get(&place)
         };

@@ -34,7 +34,7 @@ impl Host {
         }
     }
 
-    /// Whether it holds the last epoch.
+    /// Whether this host holds the latest epoch.
     pub(crate) fn is_last(&self, stage: &Stage) -> bool {
         let epoch = match &self.role {
             Role::Idle => return false,
@@ -73,7 +73,7 @@ impl Host {
         }
     }
 
-    /// True when it has become the writer with this message.
+    /// Handles a message. Returns true if that made this host the writer.
     pub(crate) fn handle(&mut self, body: Body, stage: &mut Stage) -> bool {
         match (&mut self.role, body) {
             (

@@ -53,7 +53,7 @@ impl Ledger {
             .unwrap_or_default()
     }
 
-    /// A page by this history, as of `at`.
+    /// The expected content of a page at LSN `at`, under this history of recoveries.
     pub(crate) fn page(&self, page: PageId, history: &CutHistory, at: Lsn) -> Bytes {
         let mut bytes = BytesMut::zeroed(PAGE_BYTES);
         let lsns = self.by_page.get(&page).into_iter().flatten();

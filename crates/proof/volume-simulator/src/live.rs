@@ -89,7 +89,7 @@ impl Live {
         Some(self.rest_on(base, rules))
     }
 
-    /// Drops its pages, and the records that its keeper has in pages.
+    /// Makes this copy log-only: drops its pages, and the records that the node's page-holding copy has coalesced.
     pub(crate) fn rely_on(
         &mut self,
         base: Lsn,

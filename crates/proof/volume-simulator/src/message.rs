@@ -54,7 +54,7 @@ pub(crate) struct Read {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Page {
     Value(Bytes),
-    /// The copy does not reach that far.
+    /// The copy lacks records that the read needs.
     Behind,
     /// The version that the view needs has been coalesced with later records.
     TooOld,

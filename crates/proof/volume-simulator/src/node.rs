@@ -16,7 +16,7 @@ use crate::rules::Rules;
 pub(crate) struct Node {
     pub(crate) zone: usize,
     pub(crate) up: bool,
-    /// How often it has started.
+    /// How often the node has started.
     pub(crate) boot: u64,
     pub(crate) sync_ms: u64,
     pub(crate) disks: BTreeMap<Place, Disk>,
@@ -25,7 +25,7 @@ pub(crate) struct Node {
     pub(crate) memberships: BTreeMap<GroupIndex, Membership>,
     /// The highest epoch that each copy has promised in a reply.
     pub(crate) promised: BTreeMap<Place, VolumeEpoch>,
-    /// Handed to the log and not synced.
+    /// Log entries that are written but not yet synced.
     log: VecDeque<(Place, Entry)>,
     handed: u64,
     synced: u64,
@@ -70,7 +70,7 @@ impl Node {
         self.promised.remove(&place);
     }
 
-    /// A message for one of the copies. Says which one it was for, and how many records became void.
+    /// Handles a message for one of the node's copies. Returns that copy, and how many records became void.
     pub(crate) fn handle(
         &mut self,
         from: Endpoint,

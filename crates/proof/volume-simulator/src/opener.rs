@@ -15,7 +15,7 @@ pub(crate) struct Opener {
     opening: Opening,
     gives_up: u64,
     is_decided: bool,
-    /// Its epoch or its membership is stale.
+    /// Whether the opening was refused for a stale epoch or membership.
     is_refused: bool,
 }
 
@@ -114,7 +114,8 @@ impl Opener {
         let history = writer.history().clone();
         stage.counts.recoveries += 1;
         stage.tell(|| format!("epoch {} writes from {}", self.epoch, writer.last().next()));
-        // An older opening may be finished late, when everything that it has to know has been answered already.
+        // An older recovery may finish after a newer one if it already had all its replies, so check against both neighbouring
+        // epochs.
         let before = stage.ledger.finished.range(..self.epoch).next_back();
         let before = before.map_or_else(CutHistory::default, |(_, history)| history.clone());
         let checked = line_is_kept(&before, &history);

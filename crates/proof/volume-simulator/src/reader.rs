@@ -16,7 +16,8 @@ struct ReaderPoll {
     answers: BTreeMap<GroupIndex, BTreeMap<u32, Sealed>>,
     /// The highest LSN acknowledged before the view was opened; the view must include it.
     acknowledged: Lsn,
-    /// How many copies were damaged until then; nothing when one of them still is: three copies may then miss what four had.
+    /// The count of damaged copies when the poll began. None if one was unrepaired: a read quorum may then miss acknowledged
+    /// writes.
     damaged: Option<u64>,
     gives_up: u64,
     /// The highest VDL reported in the previous round.

@@ -27,9 +27,9 @@ pub struct Rules {
     pub shows_overruled: bool,
     /// Two copies of a group may lose synced records at the same time: more than the quorums bear.
     pub damages_two: bool,
-    /// A copy takes its keeper's base and VDL, but not its history.
+    /// A log-only copy takes the base LSN and VDL of its node's page-holding copy, but not that copy's history.
     pub relies_without_history: bool,
-    /// A copy whose keeper has left does not fetch the pages.
+    /// A log-only copy does not fetch the pages after its node's page-holding copy has left.
     pub stays_without_pages: bool,
     /// Every copy keeps pages, as in format 1. This breaks no promise.
     pub without_page_holders: bool,

@@ -14,7 +14,7 @@ use crate::stage::Stage;
 
 /// The most records that a writer may have in flight.
 const WAITING_MAX: usize = 80;
-/// Records of one message when they are sent again.
+/// The most records in one retransmitted message.
 const RESENT_MAX: usize = 12;
 /// Units that a writer makes after the faults have ended.
 const QUIET_UNITS: u32 = 3;
@@ -27,7 +27,8 @@ pub(crate) struct Session {
     pub(crate) is_fenced: bool,
     /// Records that may have to be sent again.
     buffer: BTreeMap<GroupIndex, VecDeque<Record>>,
-    /// Whether they are kept until every copy has them; else gossip has to fill those that lag when VDL has passed.
+    /// Whether records stay buffered until every copy has them. Otherwise they are dropped at VDL, and lagging copies need
+    /// gossip.
     keeps: bool,
     /// How far each copy was sent records, and when something was last sent to it.
     sent: BTreeMap<Place, (Lsn, u64)>,
@@ -59,7 +60,7 @@ impl Session {
         self.writer.epoch()
     }
 
-    /// Whether all that it was to write after the faults is acknowledged.
+    /// Whether all writes planned for the time after the faults are acknowledged.
     pub(crate) fn is_done(&self) -> bool {
         self.quiet_units >= QUIET_UNITS && self.writer.vdl() == self.writer.last()
     }
@@ -281,7 +282,7 @@ impl Session {
         }
     }
 
-    /// The membership that the writer goes by, when the group's replaced copy may go.
+    /// The writer's membership epoch for the group, if the group's replaced copy may be dropped.
     pub(crate) fn lets_go(
         &self,
         group: GroupIndex,

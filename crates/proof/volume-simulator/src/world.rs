@@ -171,7 +171,7 @@ impl World {
         self.schedule(100, Event::Fault);
     }
 
-    /// Six copies, two in each zone.
+    /// Places a group's six copies, two in each zone.
     pub(crate) fn place_group(&mut self, group: GroupIndex) {
         for copy in 0..6 {
             let place = Place { group, copy };
@@ -185,7 +185,7 @@ impl World {
         self.nodes.len() + HOSTS + READERS
     }
 
-    /// Nodes and hosts: readers come after them.
+    /// The number of network endpoints of nodes and hosts. Readers are numbered after them.
     pub(crate) fn without_readers(&self) -> usize {
         self.nodes.len() + HOSTS
     }
@@ -406,7 +406,7 @@ impl World {
         }
     }
 
-    /// Copies that have adopted the writer's history and reach its tail hold its volume.
+    /// Checks the pages of each copy that has adopted the writer's history and caught up with its log.
     pub(crate) fn check_pages(&mut self, host: usize, group: GroupIndex, epoch: VolumeEpoch) {
         let Some(session) = self.hosts[host].session() else {
             return;

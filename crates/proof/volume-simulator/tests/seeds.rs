@@ -12,7 +12,7 @@ fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-/// The rule that `BROKEN` names, broken.
+/// The rules, with the one that the environment variable `BROKEN` names violated on purpose.
 fn broken() -> Rules {
     let name = std::env::var("BROKEN").unwrap_or_default();
     let is = |rule| name == rule;
@@ -218,7 +218,7 @@ fn run_as_found(seed: u64) -> Ran {
     run_seed(seed, rules, false)
 }
 
-/// A copy that came back with more than its writer knew did not count, and VDL stood still.
+/// A copy that restarts with more records than its writer knew of must count towards the quorum, or VDL stalls.
 #[test]
 fn a_copy_counts_that_restarts_before_its_answer_has_left() {
     for seed in [190, 313, 637] {

@@ -140,7 +140,8 @@ fn unlock(
     Ok((archive.with_keys(keys), Some(key)))
 }
 
-/// A bucket's server and region come from the variables that the aws command line reads.
+/// The configuration of the archive at `place`. A bucket's server and region come from the aws command line's environment
+/// variables.
 fn config_of(place: &Path) -> anyhow::Result<ArchiveConfig> {
     if place.is_file() {
         return Config::load(Some(place))?

@@ -20,7 +20,7 @@ pub(crate) async fn console(args: ConsoleArgs) -> anyhow::Result<()> {
     if let Some(id) = &args.key {
         client.credentials = super::keys::of_user(&layout, &client.region, id).await?;
     }
-    // Only this host's own gateway serves its browser, unless the configuration says more.
+    // Prefer this host's gateway: other gateways serve the console to its browser only if they are configured to.
     if let Some(running) = layout.running() {
         (client.api, tls) = (running.api, running.tls);
     }

@@ -114,7 +114,7 @@ fn install(layout: &Layout, way: Option<DnsWay>, server: SocketAddr) -> anyhow::
 }
 
 fn remove(layout: &Layout) -> anyhow::Result<()> {
-    // First, so that the gateway writes no more names.
+    // Remove this file first, so that the gateway stops writing names.
     let had = gone(&layout.resolution())?;
     remove_hosts(Path::new(HOSTS)).with_context(|| format!("cannot write {HOSTS}"))?;
     if gone(Path::new(RESOLVED))? {
@@ -176,7 +176,7 @@ fn write(file: &Path, text: &str) -> anyhow::Result<()> {
     written.with_context(|| format!("cannot write {}", file.display()))
 }
 
-/// Removes a file; whether it was there.
+/// Removes a file, and returns whether it existed.
 fn gone(file: &Path) -> anyhow::Result<bool> {
     match std::fs::remove_file(file) {
         Ok(()) => Ok(true),

@@ -59,7 +59,7 @@ pub(crate) async fn drill(args: DrillArgs) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// Runs a drill in the regions of a data folder, or in these of its own.
+/// Runs a drill in the regions of a data folder, or in temporary regions with the names in `own`.
 async fn in_region<V>(
     own: Option<&[&str]>,
     data: &DataOption,
@@ -74,7 +74,7 @@ async fn in_region<V>(
     verdict
 }
 
-/// Prints a verdict; its exit status.
+/// Prints a verdict, and returns the exit status for it.
 fn show<V: Serialize + Display>(
     verdict: anyhow::Result<V>,
     status: fn(&V) -> u8,
@@ -192,7 +192,7 @@ async fn global(layout: &Layout, args: &GlobalDrillArgs) -> anyhow::Result<Globa
         cut: Duration::from_secs(args.seconds),
     };
     let tell = teller(args.json);
-    // Links that stayed cut would stop the user's own tables.
+    // Catch Ctrl-C to clean up: links that stayed cut would stop the replication of the user's own tables.
     let verdict = tokio::select! {
         verdict = run_global(&table, drill, &tell) => verdict,
         _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("it was interrupted")),
@@ -204,7 +204,7 @@ async fn global(layout: &Layout, args: &GlobalDrillArgs) -> anyhow::Result<Globa
 async fn lost_region(layout: &Layout, args: &RegionDrillArgs) -> anyhow::Result<RegionVerdict> {
     let regions = LiveRegions::open(layout, &Config::load(args.config.as_deref())?, args.engine)?;
     let tell = teller(args.json);
-    // The killed region may have the user's own databases too.
+    // Catch Ctrl-C to clean up: the killed region may hold the user's own databases too.
     let verdict = tokio::select! {
         verdict = run_lost_region(&regions, args.clients, Duration::from_secs(args.seconds), &tell) => verdict,
         _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("it was interrupted")),

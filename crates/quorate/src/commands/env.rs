@@ -28,7 +28,8 @@ use crate::table::say;
 const AWS_FUNCTION: &str = r#"aws() { command aws --endpoint-url "$AWS_ENDPOINT_URL" "$@"; }
 [ -z "${BASH_VERSION-}" ] || export -f aws"#;
 
-/// `eval` of nothing would succeed, and the next command would go to the user's account at AWS. Nothing listens on port 0.
+/// The output after a failure: an unreachable endpoint. `eval` of nothing would succeed, and the next command would go to the
+/// user's account at AWS. Nothing listens on port 0.
 const AFTER_FAILURE: &str = r#"export AWS_ENDPOINT_URL=http://127.0.0.1:0 AWS_ACCESS_KEY_ID=quorate-env-failed AWS_SECRET_ACCESS_KEY=none
 unset AWS_SESSION_TOKEN AWS_PROFILE
 aws() { echo 'aws was not run, because `quorate env` has failed. Run that again, or open a new shell.' >&2; return 1; }
@@ -45,7 +46,7 @@ const TERRAFORM_SERVICES: &[&str] = &[
 
 /// Prints shell exports and a function that the plain `aws` command goes through, or Terraform's provider block.
 pub(crate) async fn env(args: &EnvArgs) -> anyhow::Result<()> {
-    // An empty file would leave the provider with the user's account, too.
+    // Print a dead endpoint on failure: with empty output, Terraform too would reach the user's real AWS account.
     let after_failure = if args.terraform {
         "quorate env has failed"
     } else {

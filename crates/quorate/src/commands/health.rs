@@ -24,7 +24,7 @@ pub(crate) async fn health(data: DataOption) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns when the empty region is ready.
+/// Resets a region in test mode, and waits until the empty region is ready.
 pub(crate) async fn reset(data: DataOption) -> anyhow::Result<()> {
     let api = api_of(&DataOption { test: true, ..data })?;
     match call_unsigned(api, Method::POST, RESET_PATH, RESET_TIMEOUT)

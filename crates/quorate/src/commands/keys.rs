@@ -67,7 +67,7 @@ pub(super) async fn of_user(
         .with_context(|| format!("no user has the access key {id}"))
 }
 
-/// A further key belongs to the account of those that are there.
+/// The account for a new access key: that of the existing keys.
 async fn account_of(region: &GatewayRegion) -> anyhow::Result<AccountId> {
     let known = region.remote.catalog().list::<AccessKeyRecord>().await?;
     Ok(known

@@ -11,7 +11,7 @@ use crate::cli::Cli;
 
 /// Prints a shell's completion script.
 pub(crate) fn completions(shell: Shell) -> anyhow::Result<()> {
-    // The generator panics when its reader goes away.
+    // Buffer the script: the generator panics on a closed pipe.
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), "quorate", &mut script);
     Ok(std::io::stdout().write_all(&script)?)

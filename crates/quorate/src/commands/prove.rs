@@ -42,7 +42,7 @@ async fn run(args: &ProveArgs) -> anyhow::Result<u8> {
         "the temporary regions would leave their backups in your archive: use a configuration without `archive`"
     );
     if let Some(page) = &args.html {
-        // An earlier page stays as it is until there is a new one.
+        // Do not truncate yet: an earlier report stays until the new one is ready.
         let opened = OpenOptions::new().create(true).append(true).open(page);
         opened.with_context(|| cannot_write(page))?;
     }
@@ -109,7 +109,7 @@ fn text(proof: &Proof, width: usize) -> String {
     lines.join("\n")
 }
 
-/// The first `stacked` columns stand below each other in one. Headings of figures take a line for each word.
+/// Formats the results. The first `stacked` columns are merged into one, a line each. Numeric headings take a line for each word.
 fn table(proof: &Proof, stacked: usize) -> String {
     let stack = |cells: &[String]| {
         let (first, rest) = cells.split_at(stacked);

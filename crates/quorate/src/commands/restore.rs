@@ -53,7 +53,7 @@ pub(crate) async fn restore(args: RestoreArgs) -> anyhow::Result<()> {
     if let (None, ArchiveConfig::Folder(folder), false) =
         (&config.archive, &place, layout.archive().exists())
     {
-        // So `up` finds it without a configuration.
+        // Link the archive into the data folder, so that `up` finds it without a configuration.
         std::os::unix::fs::symlink(folder, layout.archive())?;
     }
     let stop = shutdown::on_signals()?;

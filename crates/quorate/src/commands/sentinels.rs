@@ -31,7 +31,7 @@ struct RegionSentinels {
 struct SentinelRow {
     node: String,
     zone: Option<ZoneName>,
-    /// For caches without transit encryption.
+    /// The Sentinel's address for caches without transit encryption.
     address: Option<SocketAddr>,
     /// The Sentinel's address for caches with transit encryption.
     tls_address: Option<SocketAddr>,

@@ -55,7 +55,8 @@ pub(crate) async fn show_status(args: ShowArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// `shared` is the address of those endpoints that have none of their own. Only a host with a gateway knows it.
+/// Prints a region's status. `shared` is the address of those endpoints that have none of their own. Only a host with a gateway
+/// knows it.
 fn show(region: &RegionStatus, shared: Option<IpAddr>) {
     say(&format!(
         "{}: catalog led by {} (term {})\n",

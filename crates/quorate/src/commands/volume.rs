@@ -236,7 +236,7 @@ fn segment_row(segment: &SegmentStatus) -> [String; 9] {
     ]
 }
 
-/// The peers of a segment do not know beforehand how many pages there are.
+/// Formats a repair's progress. The total may be unknown: a segment's peers do not count the pages beforehand.
 fn progress(repair: Progress) -> String {
     match repair.total {
         0 => format!("{} pages", repair.done),

@@ -1,4 +1,4 @@
-//! Drills that the console starts: `quorate drill` as a child process, one at a time, with its lines on the board.
+//! Drills that the console starts: `quorate drill` as a child process, one at a time, with its output streamed to the browser.
 
 use std::path::PathBuf;
 use std::process::Stdio;
@@ -97,7 +97,7 @@ impl Drills {
     }
 }
 
-/// Shows each line as it comes; the state at the end.
+/// Publishes each line of the drill's output to the console, and returns the drill's final state.
 async fn follow(mut child: Child, run: &mut Run, board: &Board) -> anyhow::Result<&'static str> {
     let mut lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
     let mut errors = child.stderr.take().expect("it is piped");

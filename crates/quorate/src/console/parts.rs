@@ -1,4 +1,5 @@
-//! The parts of the console's board. Each has a loop of its own, as a dead or paused node holds some of them up.
+//! The parts of the board, which is the state that the console streams to browsers. Each has a loop of its own, as a dead or
+//! paused node holds some of them up.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -20,7 +21,7 @@ const LIVE: &str = "live/";
 const POLL_EVERY: Duration = Duration::from_millis(100);
 /// The minimum interval between refreshes when the catalog changes constantly.
 const REST: Duration = Duration::from_millis(20);
-/// A region that is silent for longer than an election is shown as that.
+/// The timeout after which a region is shown as not responding. It is longer than an election.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 const EVENTS_MAX: usize = 200;
 
@@ -33,7 +34,7 @@ impl Drop for Fresh<'_> {
     }
 }
 
-/// Runs until it is dropped.
+/// Refreshes the console's live state until the future is dropped.
 pub(super) async fn keep_fresh(
     layout: &Layout,
     regions: &[GatewayRegion],

@@ -65,7 +65,7 @@ impl LiveSite {
         ask_control(&self.layout, &action).await.map(drop)
     }
 
-    /// Changes the directions that leave this gateway's regions.
+    /// Cuts, delays or restores a link, in the directions that start in this gateway's regions.
     async fn link(&self, [a, b]: &[RegionName; 2], cut: bool, delay_ms: u64) -> anyhow::Result<()> {
         ensure!(
             delay_ms <= links::DELAY_MS_MAX,

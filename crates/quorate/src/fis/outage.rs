@@ -19,7 +19,7 @@ const ASK_EVERY: Duration = Duration::from_millis(30);
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Outage {
     pub(super) group: String,
-    /// The folders of the group's members begin with it.
+    /// The group's resource id, which prefixes the folder names of its members.
     pub(super) resource_id: String,
     pub(super) zone: ZoneName,
     pub(super) duration_ms: u64,
@@ -35,7 +35,7 @@ pub(super) fn report_key(id: &str) -> String {
     format!("fis/outage/{id}")
 }
 
-/// Returns once each live node of the zone has stopped the group's engines.
+/// Begins an outage. Returns once each live node of the zone has stopped the group's engines.
 pub(super) async fn begin(
     reach: &Reach,
     hold: &Hold,
@@ -61,7 +61,7 @@ pub(super) async fn begin(
     })
 }
 
-/// Returns once no live node holds the engines any more.
+/// Ends an outage. Returns once no live node keeps the engines frozen.
 pub(super) async fn end(reach: &Reach, id: &str) -> Result<(), Trouble> {
     let txn = Txn::new().discard::<Outage>(id);
     reach.remote.catalog().commit(txn).await?;

@@ -21,7 +21,7 @@ pub(super) struct Reach {
 
 struct RegionWorld {
     own: Reach,
-    /// All regions that the gateway serves, the own one too.
+    /// All regions that the gateway serves, including the experiment's region.
     served: Vec<Reach>,
 }
 

@@ -41,11 +41,11 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 /// The restart backoff of a node that exited unexpectedly.
 #[derive(Debug, Clone, Copy, Default)]
 struct Restart {
-    /// When it was last started again.
+    /// When the node was last restarted.
     started: Option<Instant>,
     /// The backoff before the last restart.
     pause: Duration,
-    /// When it is due next, once it has ended.
+    /// When the next restart is due, once the node has exited.
     due: Option<Instant>,
 }
 
@@ -265,7 +265,7 @@ impl Children {
         Ok(())
     }
 
-    /// A mount whose process was killed would keep the data folder from being removed.
+    /// Unmounts a node's mounts whose processes were killed: they would keep the data folder from being removed.
     fn remove_dead_mounts(&self, node: &NodeId) {
         if let Err(error) = take_away_below(&self.layout.node(node)) {
             tracing::warn!(%node, %error, "dead mounts cannot be removed");
@@ -319,7 +319,8 @@ impl Children {
         while nodes.values_mut().any(runs_engines) && Instant::now() < until {
             tokio::time::sleep(ENGINES_POLL_EVERY).await;
         }
-        // The guard of a tool such as `initdb` kills it only when its node has gone, and is nobody's child by then.
+        // Collect the descendants first: the guard of a tool such as `initdb` kills it only after its node exits, and is an
+        // orphan by then.
         let below: Vec<i32> = nodes
             .values_mut()
             .filter_map(pid)

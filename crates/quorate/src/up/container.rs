@@ -23,7 +23,8 @@ pub(super) fn has_own_network() -> anyhow::Result<bool> {
         }))
 }
 
-/// A veth, or the tap device of a rootless container. VLANs are linked to another interface too, but have a type or a lower one.
+/// Whether the interface is a veth, or the tap device of a rootless container. VLANs are linked to another interface too, but
+/// have a device type or a lower interface.
 fn is_virtual(interface: &Path) -> bool {
     let read = |name| std::fs::read_to_string(interface.join(name)).unwrap_or_default();
     let mut entries = std::fs::read_dir(interface).into_iter().flatten().flatten();

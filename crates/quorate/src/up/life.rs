@@ -59,7 +59,7 @@ pub(super) enum End {
 }
 
 impl Site {
-    /// Returns when all nodes have ended.
+    /// Runs the regions until a stop or a reset. Returns when all nodes have exited.
     pub(super) async fn live(&self, stop: &CancellationToken) -> anyhow::Result<End> {
         let layout = &self.layout;
         let ends = stop.child_token();
@@ -109,7 +109,8 @@ impl Site {
         end
     }
 
-    /// Engines' folders lie two levels below a node's. An Aurora reader's second engine has a folder within the first's.
+    /// Cleans up after the nodes' engines. Engines' folders lie two levels below a node's. An Aurora reader's second engine has a
+    /// folder within the first's.
     fn remove_leftovers(&self) -> anyhow::Result<()> {
         let account = EngineAccount::resolve(Some(&self.config.engine_account))?;
         let below = |folder: PathBuf| {
@@ -145,7 +146,7 @@ impl Site {
         running.is_starting = true;
         layout.save_running(&running)?;
         if self.config.is_for_tests {
-            // Test suites begin as soon as the port is open.
+            // Finish the setup before serving: test suites begin as soon as the port is open.
             self.set_up(regions).await?;
             switch.connect(backends);
         } else {

@@ -22,7 +22,7 @@ const POLL_EVERY: Duration = Duration::from_millis(20);
 const TIED_TO_INPUT: &str =
     r#"exec 3<&0; { read -r _ <&3; kill -s KILL 0; } & exec "$@" </dev/null"#;
 
-/// The server ends when this is dropped.
+/// A running moto server, which is stopped on drop.
 pub(super) struct Moto {
     process: Child,
     address: SocketAddr,
@@ -46,7 +46,7 @@ impl Moto {
             .arg(program)
             .args(["--host", "127.0.0.1", "--port", &address.port().to_string()])
             .env_clear()
-            // Most stacks attach one of AWS's policies.
+            // Load AWS's managed IAM policies: most stacks attach one.
             .env("MOTO_IAM_LOAD_MANAGED_POLICIES", "true")
             .envs(std::env::vars_os().filter(|(name, _)| !is_private(name)))
             .env("MOTO_ACCOUNT_ID", account.as_str())

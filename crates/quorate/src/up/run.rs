@@ -49,7 +49,7 @@ pub(crate) async fn run_up(args: UpArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Each node would refuse a wrong key too, but only in its log.
+/// Checks the root key before the nodes start. Each node would refuse a wrong key too, but only in its log.
 fn check_keys(layout: &Layout, config: &Config) -> anyhow::Result<()> {
     let keys = RootKeys::of(config)?;
     for region in layout.regions() {
@@ -59,7 +59,7 @@ fn check_keys(layout: &Layout, config: &Config) -> anyhow::Result<()> {
                 .iter()
                 .filter_map(|node| keys.check(&layout.node(node)).err()),
         );
-        // One damaged file must not keep the other zones down.
+        // Tolerate one failure: one node's damaged key file must not keep the other zones down.
         if failures.len() > 1 {
             return Err(failures.swap_remove(0));
         }
@@ -98,7 +98,7 @@ fn configure(args: &UpArgs) -> anyhow::Result<Config> {
     Ok(config)
 }
 
-/// The caller holds the folder's lock.
+/// Runs the regions in a data folder. The caller holds the folder's lock.
 async fn run_in(
     layout: Layout,
     mut config: Config,

@@ -49,7 +49,7 @@ pub(super) async fn run_scripts(
         };
         say(&format!("Running {name}."));
         command.current_dir(folder).stdin(Stdio::null()).env_clear();
-        // A profile or a service's own endpoint could lead to AWS.
+        // Filter the environment: an AWS profile or a per-service endpoint could send the script to the real AWS.
         command.envs(
             std::env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"AWS_")),
         );
@@ -107,7 +107,8 @@ fn command_for(file: &Path) -> std::io::Result<Option<Command>> {
     }))
 }
 
-/// Older versions of `aws` ignore `AWS_ENDPOINT_URL`. Scripts for LocalStack call `awslocal`.
+/// Writes wrapper scripts for the aws command line. Older versions of `aws` ignore `AWS_ENDPOINT_URL`. Scripts for LocalStack
+/// call `awslocal`.
 fn write_aws_wrappers(layout: &Layout) -> std::io::Result<PathBuf> {
     const WRAPPER: &str = "#!/bin/sh\nexec \"${QUORATE_AWS:?the aws command line is not installed}\" --endpoint-url \"$AWS_ENDPOINT_URL\" \"$@\"\n";
     let folder = layout.root().join("bin");

@@ -28,7 +28,7 @@ const END_WITHIN: Duration = Duration::from_secs(1);
 /// Runs the mount that the first line of standard input describes.
 pub(crate) fn main() -> ExitCode {
     let log = crate::logging::start("info".into());
-    // With more workers, each commit would wake several of them.
+    // Limit the worker threads: with more, each commit would wake several of them.
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .enable_all()

@@ -90,8 +90,8 @@ impl Storage {
         }
     }
 
-    /// The agent may just have waited for a checkpoint, of which segments learn with the writer's next heartbeat. An older view
-    /// works too, with more log to replay.
+    /// Opens a view, preferably one with the latest checkpoint. The agent may just have waited for a checkpoint, of which
+    /// segments learn with the writer's next heartbeat. An older view works too, with more log to replay.
     async fn open_recent_view(&self, id: u64) -> Result<VolumeView, PagesError> {
         let caller = &self.caller;
         let layout = &self.spec.layout;

@@ -39,14 +39,14 @@ pub struct MountSpec {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MountMode {
-    /// By its only writer.
+    /// The volume is mounted read-write, by its only writer.
     Writer {
         /// The epoch that the catalog handed out for this mount.
         epoch: VolumeEpoch,
         /// Whether to discard the volume's content first: none of it was ever acknowledged.
         format: bool,
     },
-    /// As a view of its current state, with local writes kept in an overlay.
+    /// The volume is mounted as a view of its current state, with local writes kept in an overlay.
     Reader {
         /// Names the view among all of the volume's.
         view: u64,
@@ -54,7 +54,7 @@ pub enum MountMode {
         overlay: PathBuf,
         /// Whether there is no writer to catch up from, so that the view must include all acknowledged writes.
         alone: bool,
-        /// Whether it takes [`MountStep`]s: its engine keeps its files equal to the writer's, block by block.
+        /// Whether the mount takes [`MountStep`]s: its engine keeps its files equal to the writer's, block by block.
         follows: bool,
     },
 }
@@ -75,7 +75,7 @@ pub enum MountOrder {
 pub enum MountStep {
     /// Open a view with all that was acknowledged.
     OpenView(Layout),
-    /// Move onto that view. The engine has replayed all that it has.
+    /// Switch to the view that was just opened. The engine must have replayed all of that view's log.
     MoveView,
     /// Open the volume for writing at an epoch that the catalog handed out for this mount. The files stay the reader's.
     Seal(VolumeEpoch, Layout),
@@ -104,7 +104,7 @@ pub enum MountNews {
     Overlay(u64),
     /// The result of the step with this number.
     Done(u64, Result<(), String>),
-    /// It is over: the process ends.
+    /// The mount has ended, and its process exits.
     Ended {
         /// Why.
         why: String,

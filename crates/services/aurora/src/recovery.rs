@@ -19,10 +19,11 @@ use quorate_rds::offerings::is_of_other_format;
 use quorate_rds::recovery::{ANY_AGE_DAYS, FORKED, archived_log};
 use quorate_volume::protocol::WRITE_QUORUM;
 
-/// The surviving catalog may lack the last changes of a group's membership, which its segments have seen.
+/// How far a disaster recovery advances a group's membership epoch. The surviving catalog may lack the last changes of a group's
+/// membership, which its segments have seen.
 const MEMBERSHIP_GAP: u32 = 16;
 
-/// The hook of Aurora's clusters.
+/// The disaster recovery hook of Aurora's clusters.
 pub struct Clusters;
 
 impl Recoverable for Clusters {

@@ -18,7 +18,7 @@ const UNFULFILLED_MS: u64 = 3_600_000;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Capacity {
     pub(crate) present: u32,
-    /// The part that auto scaling must not remove.
+    /// The part of the capacity that auto scaling must not remove.
     pub(crate) floor: u32,
     /// Whether the service takes a change.
     pub(crate) takes_changes: bool,

@@ -86,7 +86,7 @@ impl Scalable {
         }
     }
 
-    /// Its target's id in the catalog. Only the names of tables differ by case.
+    /// The catalog id of this dimension's scalable target. Only table names are case-sensitive.
     pub(crate) fn id(&self) -> String {
         let resource = if self.kind.is_throughput() {
             self.resource.clone()

@@ -22,7 +22,7 @@ pub(crate) const ID_PREFIX: &str = "0d26db";
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Target {
     pub(crate) of: Scalable,
-    /// The part of its ARNs that tells it from others.
+    /// The unique part of the target's ARNs.
     pub(crate) id: String,
     pub(crate) created_at: UnixMillis,
     pub(crate) min: u32,
@@ -34,9 +34,9 @@ pub(crate) struct Target {
     pub(crate) tags: BTreeMap<String, String>,
     pub(crate) policies: BTreeMap<String, Policy>,
     pub(crate) schedules: BTreeMap<String, Schedule>,
-    /// Newest first.
+    /// The target's scaling activities, newest first.
     pub(crate) activities: VecDeque<Activity>,
-    /// The replicas of its global table that have been given a target like it.
+    /// The replica regions of the global table to which this target has been copied.
     pub(crate) copied_to: BTreeSet<RegionName>,
 }
 
@@ -138,7 +138,7 @@ pub(crate) struct Activity {
     pub(crate) from: u32,
     pub(crate) to: u32,
     pub(crate) started_at: UnixMillis,
-    /// When its status was set, or a gateway last took it on.
+    /// When the activity's status was set, or a gateway last claimed the activity.
     pub(crate) changed_at: UnixMillis,
     pub(crate) status: Status,
     pub(crate) message: Option<String>,
@@ -146,7 +146,7 @@ pub(crate) struct Activity {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Status {
-    /// The service has not accepted it yet, as far as is known.
+    /// The service has not accepted the change yet, as far as is known.
     Pending,
     InProgress,
     Successful,

@@ -80,7 +80,7 @@ impl ScalingRegion {
         )
     }
 
-    /// AWS uses its service-linked role, whichever role a request names.
+    /// The role ARN that is reported for a target. AWS uses its service-linked role, whichever role a request names.
     pub(crate) fn role_arn(&self, target: &Target) -> String {
         let account = &self.account;
         let namespace = target.of.namespace();

@@ -9,7 +9,7 @@ use crate::decide::Capacity;
 use crate::dimension::{Kind, Scalable};
 use crate::model::Activity;
 
-/// As at AWS, only readers with such names are ever removed.
+/// The name prefix of readers that auto scaling adds. As at AWS, only readers with such names are ever removed.
 const OWN_READER: &str = "application-autoscaling-";
 
 pub(crate) struct Resource {
@@ -212,7 +212,7 @@ impl Resource {
             }
             Parts::Cluster { writer, removable } => {
                 for number in present..to {
-                    // A second gateway would choose the same name, and be refused.
+                    // The reader's name is deterministic, so a second gateway's duplicate request is refused.
                     add_reader(
                         client,
                         of,

@@ -59,7 +59,7 @@ pub(crate) fn next_s(
             ))
         }
         ("cron", [_, _, _, _, _, _]) => {
-            // The library reads "5/15" only with an end, and AWS does without.
+            // The cron library accepts a step such as "5/15" only with an explicit range end, which AWS does not require.
             let fields =
                 words
                     .iter()
@@ -80,7 +80,7 @@ pub(crate) fn next_s(
     }
 }
 
-/// The library is given the wall clock's time as if it were UTC.
+/// The next time of a cron schedule in a time zone. The cron library gets the local time as if it were UTC.
 fn next_of_cron(cron: &croner::Cron, zone: &TimeZone, after_s: u64) -> Option<u64> {
     let after = Timestamp::from_second(after_s.try_into().ok()?).ok()?;
     let mut wall = chrono::DateTime::from_timestamp(

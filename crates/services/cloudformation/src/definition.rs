@@ -42,7 +42,7 @@ pub(crate) async fn fetch(client: &Client, url: &str) -> Result<String> {
         .find(|pair| pair.starts_with("versionId="))
         .map(|pair| format!("?{pair}"));
     let mut client = client.clone();
-    // An emulator would take a part of the client's host for the bucket.
+    // Drop the client's host name: an S3 emulator would parse a part of it as the bucket.
     client.actor.host = None;
     let answer = client
         .send(
@@ -88,7 +88,7 @@ pub(crate) async fn prepare(
                 definition.document = unroll_loops(&definition.document, &environment)?
             }
             "AWS::Serverless-2016-10-31" => translate_sam(region, &mut definition).await?,
-            // It only adds a function to a RotationSchedule, which is another service's type.
+            // Ignore this transform: it only adds a function to a RotationSchedule, which is another service's type.
             name if name.starts_with("AWS::SecretsManager-") => {}
             name => {
                 return Err(failed(format!(

@@ -9,7 +9,7 @@ pub(crate) type Result<T, E = Failure> = std::result::Result<T, E>;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
-    /// The job starts again from its records.
+    /// A catalog operation failed. The job restarts from its records.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
     #[error(transparent)]

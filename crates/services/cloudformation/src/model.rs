@@ -105,7 +105,7 @@ pub(crate) struct Stack {
     pub(crate) deleted_at: Option<UnixMillis>,
     pub(crate) is_protected: bool,
     pub(crate) operation: Operation,
-    /// The id of the definition that it has or is getting.
+    /// The id of the definition that the stack has or is being updated to.
     pub(crate) definition: String,
     /// The definition that a rollback returns to.
     pub(crate) stable_definition: Option<String>,
@@ -160,7 +160,7 @@ impl Stack {
         self.with_event(event, view, txn.put(self.id(), self))
     }
 
-    /// A stack's transactions follow each other, so the view's revision orders its events.
+    /// Adds an event to a transaction. A stack's transactions follow each other, so the view's revision orders its events.
     pub(crate) fn with_event(&self, event: Event, view: &View, txn: Txn) -> Txn {
         txn.put(
             &format!("{}/{:020}", self.id(), view.revision().0),
@@ -201,9 +201,9 @@ pub(crate) struct Resource {
     pub(crate) status: Status,
     pub(crate) reason: Option<String>,
     pub(crate) changed_at: UnixMillis,
-    /// The definition that it last took part in. Cleanup removes those of any other.
+    /// The id of the last stack definition that included this resource. Cleanup removes resources whose id is outdated.
     pub(crate) definition: String,
-    /// Whether it was part of the stack before the present operation.
+    /// Whether the resource was part of the stack before the present operation.
     pub(crate) is_stable: bool,
     /// The ids of the records that it must be deleted before.
     pub(crate) depends_on: BTreeSet<String>,
@@ -262,7 +262,7 @@ pub(crate) struct ChangeSet {
     pub(crate) created_at: UnixMillis,
     pub(crate) role: Option<String>,
     pub(crate) on_failure: Option<OnFailure>,
-    /// None if nothing would change.
+    /// The planned changes; none if nothing would change.
     pub(crate) changes: Option<Vec<Change>>,
 }
 

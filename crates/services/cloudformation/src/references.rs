@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 
 use crate::error::{Result, failed};
 
-/// As AWS's bound for a whole template.
+/// The most dynamic references in one resource. AWS has this limit for a whole template.
 const REFERENCES_MAX: usize = 60;
 
 /// The value with each `{{resolve:…}}` replaced.
@@ -58,7 +58,7 @@ pub(crate) async fn ssm_value(client: &Client, name: &str, decrypts: bool) -> Re
     ))
 }
 
-/// `SECRET:SecretString:KEY:STAGE:VERSION`, of which all but the first may be empty.
+/// Resolves a reference of the form `SECRET:SecretString:KEY:STAGE:VERSION`. All parts but the first may be empty.
 async fn secret_value(client: &Client, reference: &str) -> Result<String> {
     let mut parts = reference.split(':');
     let id = Vec::from_iter(

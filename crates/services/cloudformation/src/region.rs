@@ -138,7 +138,7 @@ impl StackRegion {
         )?)
     }
 
-    /// Whether a stack may have these outputs in place of its present ones.
+    /// Checks that a stack may have these outputs in place of its present ones.
     pub(crate) fn check_exports(&self, stack: &Stack, outputs: &[Output]) -> Result<()> {
         let exported = |name: &String| {
             outputs

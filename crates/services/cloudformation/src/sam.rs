@@ -15,7 +15,7 @@ use crate::model::Definition;
 use crate::region::StackRegion;
 
 const NOT_INSTALLED: i32 = 3;
-/// Shorter than the front door's request timeout.
+/// The SAM translator's timeout, which is shorter than the gateway's request timeout.
 const TIMEOUT: Duration = Duration::from_secs(50);
 static RUNNING: Semaphore = Semaphore::const_new(2);
 
@@ -24,7 +24,7 @@ pub(crate) async fn translate(
     region: &StackRegion,
     definition: &Definition,
 ) -> Result<Option<Value>> {
-    // The translator would call AWS for these.
+    // Refuse applications given by ApplicationId: the translator would call AWS to fetch them.
     if let Some((id, _)) = fields(&definition.document["Resources"]).find(|(_, resource)| {
         resource["Properties"]["Location"]
             .get("ApplicationId")

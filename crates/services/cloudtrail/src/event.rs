@@ -50,7 +50,7 @@ pub struct Event {
 }
 
 impl Event {
-    /// A call of the service with this signing name.
+    /// Begins the audit record of a call to the service with this signing name.
     #[must_use]
     pub fn new(
         service: &str,
@@ -79,7 +79,7 @@ impl Event {
             "responseElements": null,
         });
         Event {
-            // Every key may ask for sessions or secrets, without end.
+            // Sessions and secret reads go to the bulk class, because any key can make them without limit.
             class: if is_data || service == "sts" || operation.effect == Effect::SensitiveRead {
                 Class::Bulk
             } else {
@@ -171,17 +171,17 @@ impl Event {
         self.body["additionalEventData"][name] = json!(format!("{text:.1024}"));
     }
 
-    /// The front door refused the call.
+    /// Records that the gateway refused the call before it reached a service.
     #[must_use]
     pub fn refused(mut self, error: &FrontDoorError) -> Event {
-        // Other messages may quote a parameter or a header.
+        // Keep only access-denied messages: others may quote a parameter or a header.
         if error.code.starts_with("AccessDenied") {
             self.body["errorMessage"] = json!(format!("{:.1024}", error.message));
         }
         self.failed(error.code)
     }
 
-    /// The service answered. Of a success only the id of a new key is kept, and of an error only its code.
+    /// Records the service's response. Of a success only the id of a new key is kept, and of an error only its code.
     #[must_use]
     pub fn answered(mut self, status: StatusCode, headers: &http::HeaderMap, body: &[u8]) -> Event {
         let text = String::from_utf8_lossy(&body[..body.len().min(4_096)]);

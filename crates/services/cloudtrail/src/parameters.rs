@@ -42,7 +42,7 @@ fn read(call: &Call) -> Option<Map<String, Value>> {
         return serde_json::from_slice(&call.body).ok();
     }
     let form = Form::of_request(&call.target, &call.body).ok()?;
-    // This also drops a signature in the query.
+    // Keep only request parameters. The character filter also drops a signature in the query string.
     let is_member = |name: &&str| {
         !["Action", "Version"].contains(name)
             && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '.')
@@ -55,7 +55,8 @@ fn read(call: &Call) -> Option<Map<String, Value>> {
     )
 }
 
-/// The keys of tags and of encryption contexts are the user's, and keep their spelling.
+/// Converts field names to CloudTrail's spelling. The keys of tags and of encryption contexts are the user's, and keep their
+/// spelling.
 fn respelled(name: &str, value: Value) -> Value {
     let has_own_keys = name.eq_ignore_ascii_case("tags") || name.ends_with("EncryptionContext");
     match value {

@@ -37,13 +37,13 @@ pub trait Notifier: Send + Sync {
 pub struct Contributions {
     /// The names of a key's parts.
     pub key_labels: Vec<&'static str>,
-    /// By key, and by the start of a period. The empty key stands for all that are not listed.
+    /// The counts by key and period start. The empty key stands for all unlisted keys.
     pub values: BTreeMap<Vec<String>, BTreeMap<u64, f64>>,
 }
 
 /// Reads the history of Contributor Insights.
 pub trait InsightRules: Send + Sync {
-    /// None if no rule has this name.
+    /// Reads a rule's counts; none if no rule has this name.
     fn contributions<'a>(
         &'a self,
         name: &'a str,

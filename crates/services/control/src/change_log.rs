@@ -7,7 +7,7 @@ use quorate_base::Revision;
 use crate::record::Record;
 use crate::store::Change;
 
-/// A reader that is further behind reads everything again.
+/// The most keys in the change log. A reader that lags further rereads everything.
 const KEYS_MAX: usize = 4_096;
 
 #[derive(Default)]
@@ -49,7 +49,7 @@ impl ChangeLog {
 pub struct ChangedKeys(pub(crate) BTreeSet<String>);
 
 impl ChangedKeys {
-    /// The ids among them of one table.
+    /// The ids of the changed records of one table.
     pub fn ids<R: Record>(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter_map(|key| id_in::<R>(key))
     }

@@ -16,7 +16,7 @@ use quorate_region::transport::{Caller, Router};
 use crate::lease::Lease;
 
 const CLOCKS: &str = "node.clocks";
-/// A slower answer is too inexact.
+/// The timeout for reading another node's clock. A slower reply is too inexact.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(700);
 const COMPARE_EVERY: Duration = Duration::from_secs(3);
 /// The comparison interval before the first agreement, and between the two comparisons before a jump.

@@ -29,7 +29,7 @@ const COMMITS_AT_ONCE: usize = 16;
 const CALM_FACTOR: u32 = 1_000;
 const BUSY_FACTOR: u32 = 20;
 const CALM_AFTER: Duration = Duration::from_secs(3);
-/// A controller with a longer polling interval than this has nothing that nodes report on.
+/// Nodes' reports wake a controller only if its polling interval is at most this long.
 const REPORTS_MATTER_BELOW: Duration = Duration::from_secs(10);
 const ROUTINE_WAIT_MAX: Duration = Duration::from_secs(1);
 

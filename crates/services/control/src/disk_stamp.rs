@@ -19,7 +19,7 @@ use crate::polling::next_tick;
 use crate::record::Record;
 use crate::txn::Txn;
 
-/// A disk that loses no more than this time may go unnoticed here.
+/// The interval for advancing the disk stamp. A rollback by less than this may go unnoticed here.
 const ADVANCE_EVERY: Duration = Duration::from_secs(2);
 
 /// A node's counter for detecting a disk rollback. Id in the catalog: the node.
@@ -27,7 +27,7 @@ const ADVANCE_EVERY: Duration = Duration::from_secs(2);
 pub struct DiskStamp {
     /// Zero at first, and a new random number after each rollback.
     pub timeline: u64,
-    /// Grows within a timeline.
+    /// A counter that only grows within a timeline.
     pub count: u64,
 }
 
@@ -139,7 +139,7 @@ impl DiskStamper {
     }
 }
 
-/// A file that is missing or damaged proves nothing, and reads as the lowest stamp.
+/// Reads the disk stamp. A file that is missing or damaged proves nothing, and reads as the lowest stamp.
 fn read(file: &Path) -> io::Result<DiskStamp> {
     match fs::read(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(DiskStamp::default()),

@@ -30,7 +30,7 @@ impl Draft {
         Draft(view.snapshot())
     }
 
-    /// All that the log of a stopped voter has.
+    /// Reads the catalog from the whole log of a stopped voter.
     ///
     /// # Errors
     /// Why the log cannot be read.
@@ -200,7 +200,7 @@ fn is_of(key: &str, tables: &[&str]) -> bool {
     ids.any(|id| id.starts_with('/'))
 }
 
-/// No quorum is asked for here, so the group's own wording would mislead.
+/// An error's message without the Raft group's wording about quorums, which would mislead for offline work.
 fn reason(error: GroupError) -> String {
     match error {
         GroupError::Unavailable(why) => why,

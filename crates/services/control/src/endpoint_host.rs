@@ -1,6 +1,6 @@
 //! The host that the API reports for endpoints.
 
-/// A gateway's choice of that host.
+/// How a gateway chooses the host that it reports for endpoints.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum EndpointHost {
     /// The endpoint's own name or address.
@@ -13,7 +13,7 @@ pub enum EndpointHost {
 }
 
 impl EndpointHost {
-    /// None for the endpoint's own. `called` is the request's `Host` header.
+    /// The host to report; none to use the endpoint's own name or address. `called` is the request's `Host` header.
     #[must_use]
     pub fn choose(&self, at: crate::EndpointAddress, called: Option<&str>) -> Option<String> {
         match self {

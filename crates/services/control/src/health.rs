@@ -39,7 +39,7 @@ use crate::replica::Replica;
 
 const ECHO: &str = "node.echo";
 const DIAL_BACK: &str = "node.dial-back";
-/// Fills a jumbo frame.
+/// The payload of the health check's large echo request. It fills a jumbo frame.
 static LARGE: [u8; 9_216] = [0; 9_216];
 
 /// The health check of one node.
@@ -95,16 +95,17 @@ impl HealthCheck {
         Box::pin(async move {
             let on_change = |fault: Option<Fault>| {
                 caller.set_muted(fault.is_some());
-                // The other hosts may be down, and this node's caches the last copies.
+                // Isolation alone does not stop engines: the other hosts may be down, and this node's caches may be the last
+                // copies.
                 lease.set_withdrawn(fault.is_some_and(|fault| fault != Fault::IsolatedAgain));
-                // To a withdrawn node, all others are lost.
+                // Alert the agents about every peer, because a withdrawn node reaches none of them.
                 peers
                     .iter()
                     .for_each(|peer| lease.polling().alert(&peer.node));
                 if let Some(replica) = &replica {
                     replica.allow_elections(fault.is_none());
                 }
-                // Last, because the log may be on the disk that hangs.
+                // Log last, because the log may be on the disk that hangs.
                 match fault {
                     Some(fault) => tracing::error!("this node withdraws from its region: {fault}"),
                     None => tracing::info!("this node passes its health check again"),
@@ -124,7 +125,7 @@ impl HealthCheck {
         lease: &Lease,
         on_change: impl Fn(Option<Fault>),
     ) {
-        // A lost packet blocks its whole connection, so each size has its own.
+        // Use a separate connection for each probe size, because a lost packet blocks its whole connection.
         let small = &caller.never_muted();
         let large = &caller.never_muted();
         let mut verdict = Debounce::default();
@@ -187,7 +188,7 @@ impl HealthCheck {
             dial_back
         );
         let (has_connected, standing) = match dialed {
-            // A node of an earlier release is there, and may need this one for its quorum.
+            // A refusal comes from a live node of an earlier release, which may need this node for its quorum.
             Err(CallError::Refused { .. }) => (None, Some(Standing::Lapsed)),
             dialed => dialed.ok().unzip(),
         };
@@ -227,7 +228,8 @@ impl HealthCheck {
             let file = self.file.clone();
             let written = tokio::task::spawn_blocking(move || write_synced(&file)).await;
             self.set_writing(None);
-            // A full or failed disk does answer. The node's logs and engines act on that themselves.
+            // A write error is only logged: this check detects hung disks, and the node's logs and engines handle I/O errors
+            // themselves.
             let written = written.unwrap_or_else(|error| Err(error.into()));
             if let (Err(error), false) = (&written, has_failed) {
                 tracing::warn!(%error, "the health check cannot write to the node's folder");
@@ -259,7 +261,7 @@ impl HealthCheck {
     }
 }
 
-/// Engines need a process or thread, and a descriptor, for each new client.
+/// Whether the host is out of processes, threads or file descriptors, which engines need for each new client.
 fn is_exhausted() -> bool {
     std::thread::Builder::new().spawn(|| ()).is_err() || io::pipe().is_err()
 }

@@ -16,7 +16,7 @@ use crate::config::{ELECTION_PAUSE, VOTER_TIMEOUT};
 use crate::error::CatalogError;
 use crate::messages::FromLeader;
 
-/// How many voters there must be time to ask: one that is stopped answers nobody.
+/// A call's timeout is divided among at least this many attempts, so that one hung voter cannot use it all up.
 const VOTERS_ASKED_MIN: u32 = 4;
 
 /// An RPC client for the catalog's leader. Caches which voter leads.

@@ -14,7 +14,7 @@ use crate::view::View;
 /// what is there on other nodes while this one still serves it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leaving {
-    /// When that was asked for.
+    /// When the drain was requested.
     pub since: UnixMillis,
 }
 

@@ -41,7 +41,7 @@ impl Record for Link {
 /// Why another region has not answered.
 #[derive(Debug, thiserror::Error)]
 pub enum LinkError {
-    /// It was never linked.
+    /// The other region was never linked.
     #[error("there is no link to {0}")]
     Missing(RegionName),
     /// The region was declared permanently lost.
@@ -50,10 +50,10 @@ pub enum LinkError {
     /// The link was cut on purpose.
     #[error("the link to {0} is cut")]
     Cut(RegionName),
-    /// Its nodes do not answer.
+    /// The other region's nodes do not answer.
     #[error(transparent)]
     Call(#[from] CallError),
-    /// Its token cannot be used.
+    /// The link's token is unusable.
     #[error(transparent)]
     Token(#[from] IdentityError),
     /// The record cannot be read.
@@ -192,7 +192,7 @@ impl Links {
             async move {
                 let (back, answer) = begun.ok_or("only other regions may send this request")?;
                 let back = back.map_err(|error| error.to_string())?;
-                // The caller waits the delay out, so that it does not count against its time limit.
+                // Return the injected delay for the caller to sleep, so that it does not count against the RPC's timeout.
                 Ok((back.map_or(0, |link| link.record.delay_ms), answer.await))
             }
         });

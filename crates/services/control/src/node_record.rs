@@ -19,16 +19,16 @@ pub struct NodeRecord {
     pub started_at: UnixMillis,
     /// The version of its program.
     pub version: String,
-    /// Whether its engines know the certificates of single resources.
+    /// Whether the node's engines support a separate replication certificate for each resource.
     #[serde(default)]
     pub separates_replication: bool,
-    /// Whether it must encrypt the files of encrypted resources, and cannot.
+    /// Whether the node must encrypt the files of encrypted resources, and cannot.
     #[serde(default)]
     pub refuses_encrypted: bool,
     /// The newest format of volumes' records that it reads; 0 from a program that knows only the first.
     #[serde(default)]
     pub volume_format: u32,
-    /// Whether it reads encrypted objects of the archive.
+    /// Whether the node reads encrypted objects of the archive.
     #[serde(default)]
     pub reads_sealed: bool,
 }

@@ -30,7 +30,7 @@ pub(crate) fn until_tick(now: UnixMillis, period: Duration) -> Duration {
 /// Shared by all agents of a node. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct Polling {
-    /// Each driver holds a receiver.
+    /// Counts the node's members: each member's driver holds one receiver.
     members: watch::Sender<()>,
     alerts: watch::Sender<BTreeMap<NodeId, Instant>>,
 }

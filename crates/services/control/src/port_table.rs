@@ -37,7 +37,7 @@ pub struct PortTable {
 }
 
 impl PortTable {
-    /// The newest committed state.
+    /// Reads the endpoints' addresses from the newest committed catalog.
     ///
     /// # Errors
     /// The catalog cannot be read.
@@ -45,7 +45,7 @@ impl PortTable {
         PortTable::seen(catalog.current_view().await?)
     }
 
-    /// The state that a view has.
+    /// Reads the endpoints' addresses from a possibly stale view.
     ///
     /// # Errors
     /// The catalog cannot be read.

@@ -24,12 +24,12 @@ pub trait Recoverable: Sync {
     /// The tables that describe the archive's objects. They are archived unencrypted.
     fn backup_tables(&self) -> &'static [&'static str];
 
-    /// Removes the secrets from those tables that the objects themselves do not hold.
+    /// Removes from the backup tables those secrets that the archived objects themselves do not contain.
     fn redact(&self, _backups: &mut Draft) -> Result<(), CatalogError> {
         Ok(())
     }
 
-    /// Also removes the secrets that only encrypted objects hold.
+    /// Removes from the backup tables those secrets that otherwise appear only in encrypted objects.
     fn redact_encrypted(&self, _backups: &mut Draft) -> Result<(), CatalogError> {
         Ok(())
     }
@@ -39,7 +39,7 @@ pub trait Recoverable: Sync {
         Ok(false)
     }
 
-    /// The backups that those tables describe.
+    /// Lists the backups that the backup tables describe.
     fn archived(&self, backups: &Draft) -> Result<Vec<Archived>, CatalogError>;
 
     /// The names of the objects that a manifest lists, or why it cannot be read.
@@ -98,7 +98,7 @@ pub struct Objects {
 pub struct Archived {
     /// Its name; none for a log.
     pub name: Option<String>,
-    /// The resource that it is of.
+    /// The resource that was backed up.
     pub resource: String,
     /// The earliest restorable time.
     pub earliest: UnixMillis,
@@ -106,7 +106,7 @@ pub struct Archived {
     pub latest: UnixMillis,
     /// The id of its record.
     pub id: String,
-    /// Whether it is of an encrypted resource.
+    /// Whether the backup is of an encrypted resource.
     pub encrypted: bool,
     /// Its objects.
     #[serde(skip)]
@@ -135,7 +135,7 @@ impl Archived {
     }
 }
 
-/// How one resource comes through a disaster.
+/// The recovery plan for one resource after a disaster.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Fate {
     /// The id of its record.
@@ -167,15 +167,15 @@ impl Fate {
 /// A restored resource's progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Comeback {
-    /// It has no node yet, and needs one with this engine.
+    /// The resource has no node yet, and needs one with this engine.
     Unplaced(String),
-    /// It is being restored.
+    /// The resource is being restored.
     UnderWay,
-    /// It is copied from another region, once that is linked again.
+    /// The resource will be copied from another region, once that region is linked again.
     Later,
-    /// It serves.
+    /// The resource is restored and available.
     Back,
-    /// It does not come back, with the reason if its record has one.
+    /// The resource cannot be restored, with the reason if its record has one.
     Failed(Option<String>),
 }
 

@@ -243,7 +243,8 @@ impl Replica {
 
     /// Wakes the controllers when this voter comes to lead, a session ends, or a node has urgent news. Runs until it is dropped.
     pub async fn monitor_sessions(self: Arc<Self>) {
-        /// The session table would treat a longer interval as a pause of this process.
+        /// The leader's polling interval for sessions. The session table would treat a longer interval as a pause of this
+        /// process.
         const POLL_EVERY: Duration = Duration::from_millis(200);
         let mut wakeup = self.view().subscribe();
         loop {
@@ -255,7 +256,7 @@ impl Replica {
             tokio::select! {
                 () = renewed => {}
                 () = tokio::time::sleep_until(self.next_expiry(POLL_EVERY)), if leads => {}
-                // A term begins with an entry of the log.
+                // A follower wakes on catalog changes, because a new term begins with a log entry.
                 _ = wakeup.changed(), if !leads => {}
             }
         }
@@ -270,7 +271,7 @@ impl Replica {
         self.renewed.notified().await;
     }
 
-    /// Just after the next session would end, or after `at_most`.
+    /// The time of the next session check: just after the next session would expire, and no later than `at_most` from now.
     fn next_expiry(&self, at_most: Duration) -> Instant {
         let leadership = self.group.leadership();
         let now = Instant::now();

@@ -53,7 +53,7 @@ impl Entry {
         }
     }
 
-    /// The record in it.
+    /// Returns the entry's decoded record.
     pub(crate) fn record<R: Record>(&self, key: &str) -> Result<R, CatalogError> {
         let known = self.decoded.0.get();
         if let Some(record) = known.and_then(|known| known.downcast_ref::<R>()) {

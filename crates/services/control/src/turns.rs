@@ -57,7 +57,7 @@ pub struct Turn {
 }
 
 impl Default for Turns {
-    /// Leaves half of the processors to the databases that serve.
+    /// A queue whose concurrency leaves half of the processors to the running databases.
     fn default() -> Turns {
         let processors = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
         Turns::with_slots(processors.div_ceil(2))

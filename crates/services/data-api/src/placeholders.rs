@@ -14,7 +14,7 @@ pub(crate) struct Statement {
     names: Vec<String>,
     /// Whether anything follows a semicolon.
     pub(crate) goes_on: bool,
-    /// Whether its rows are those that it wrote. A `RETURNING` in parentheses belongs to another statement.
+    /// Whether the statement has a top-level RETURNING clause. A `RETURNING` in parentheses belongs to another statement.
     pub(crate) is_returning: bool,
 }
 
@@ -60,7 +60,7 @@ impl Statement {
         statement
     }
 
-    /// The parameters by position.
+    /// Orders the given parameters by their placeholders' positions.
     pub(crate) fn bind<'p>(&self, given: &'p [Parameter]) -> Result<Vec<&'p Parameter>, Refusal> {
         let by_name: HashMap<_, _> = given.iter().map(|it| (&it.name, it)).collect();
         let find = |name| {

@@ -9,7 +9,7 @@ use crate::request::{Format, NumberAs, Numbers, Request};
 
 const BYTES_MAX: usize = 1 << 20;
 const FORMATTED_BYTES_MAX: usize = 10_000_000;
-/// Each row and each value counts with this much more, so that empty ones are bounded too.
+/// The bytes added to a result's size for each row and value, so that the size limit bounds empty ones too.
 const OVERHEAD_BYTES: usize = 4;
 
 /// The types of JDBC, with the numbers that `columnMetadata` has for them.
@@ -38,7 +38,7 @@ pub(crate) struct Column {
     pub(crate) name: String,
     pub(crate) label: String,
     pub(crate) type_name: String,
-    /// For an array, that of its elements.
+    /// The column's JDBC type; for an array, that of its elements.
     pub(crate) jdbc: Jdbc,
     pub(crate) is_array: bool,
 }
@@ -72,7 +72,7 @@ impl Cell {
             }
     }
 
-    /// The kind of its field, and its value.
+    /// The name of the response field for this cell's type, and the field's value.
     fn typed(&self, jdbc: Jdbc, numbers: Numbers) -> (&'static str, Value) {
         let text = match self {
             Cell::Null => return ("null", Value::Null),

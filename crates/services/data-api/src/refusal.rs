@@ -9,7 +9,7 @@ use quorate_wire::error::FrontDoorError;
 pub enum Refusal {
     /// The request cannot be read.
     BadRequest(String),
-    /// It asks for something that the API does not do.
+    /// The request asks for something that the API does not do.
     Invalid(String),
     /// The cluster with this ARN does not exist, or has the API switched off.
     NotEnabled(String),

@@ -89,7 +89,7 @@ pub(crate) enum Hint {
     Uuid,
 }
 
-/// `NaN` and `Infinity` come as strings. The JSON library's own parser may round the last digit wrongly.
+/// Deserializes a double. `NaN` and `Infinity` come as strings. The JSON library's own parser may round the last digit wrongly.
 fn double<'de, D: Deserializer<'de>>(from: D) -> Result<f64, D::Error> {
     let raw = <&serde_json::value::RawValue>::deserialize(from)?;
     raw.get().trim_matches('"').parse().map_err(Error::custom)

@@ -23,7 +23,7 @@ use crate::session::{Login, Step};
 use crate::sessions::{Held, Sessions};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(45);
-/// For a statement with `continueAfterTimeout`.
+/// The timeout for a statement with `continueAfterTimeout`.
 const CONTINUED_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -109,7 +109,7 @@ impl DataService {
         if operation == Operation::Begin {
             request.transaction_id = hex::encode(rand::random::<[u8; 32]>());
         }
-        // A task of its own, because the statement may outlive the call.
+        // Spawn a task, because the statement may outlive the call.
         let work = tokio::spawn(carry_out(self.sessions.clone(), held, operation, request));
         let done = timeout(CALL_TIMEOUT + Duration::from_secs(2), work).await;
         done.map_err(|_| Refusal::Timeout)?

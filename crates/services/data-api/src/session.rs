@@ -12,10 +12,10 @@ use crate::request::Parameter;
 pub(crate) const IDLE_S: u64 = 180;
 /// The engine's own idle transaction timeout. It is slightly longer, and covers a gateway whose host loses power.
 pub(crate) const ENGINE_IDLE_S: u64 = IDLE_S + 10;
-/// Drivers hold a whole row in memory. They read no more than this.
+/// The most bytes that a SQL driver may read, because drivers hold a whole row in memory.
 pub(crate) const READ_BYTES_MAX: usize = 16 << 20;
 
-/// Sessions with equal logins can stand in for each other.
+/// The login of a session. Sessions with equal logins are interchangeable in the pool.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Login {
     pub(crate) writer: Writer,
@@ -28,7 +28,7 @@ pub(crate) struct Login {
 #[derive(Clone, Copy)]
 pub(crate) enum Step {
     Begin,
-    /// It fails if the transaction was not committed.
+    /// Commits the transaction, and fails if it was rolled back instead.
     Commit,
     Rollback,
     /// Shows that the writer still answers.

@@ -14,12 +14,12 @@ use crate::session::{IDLE_S, Login, Session, Step};
 use crate::{mysql, postgres};
 
 const SESSIONS_MAX: usize = 500;
-/// It covers a failover, and leaves a statement its time within the gateway's minute.
+/// The connect timeout. It outlasts a failover, and leaves time for the statement within the gateway's one-minute limit.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 const STEP_TIMEOUT: Duration = Duration::from_secs(1);
-/// Shorter than the five seconds for which DROP DATABASE waits for other sessions.
+/// How long an idle session stays in the pool: shorter than the five seconds for which DROP DATABASE waits for other sessions.
 const IDLE_KEPT: Duration = Duration::from_secs(3);
-/// A changed password, and a changed default, reach all sessions within this time.
+/// The maximum age of a reused session, which bounds how long a changed password or default takes to reach all sessions.
 const REUSED_FOR: Duration = Duration::from_secs(30);
 const TRANSACTION_MAX: Duration = Duration::from_secs(24 * 3_600);
 
@@ -34,7 +34,7 @@ pub(crate) struct Held {
 struct Transaction {
     /// The ARNs of its cluster and its secret.
     owner: [String; 2],
-    /// None while a call runs.
+    /// The transaction's session; none while a call uses it.
     held: Option<Held>,
 }
 
@@ -87,7 +87,7 @@ impl Sessions {
         self.state.lock().expect("no holder panics")
     }
 
-    /// An engine rolls back the transaction of a session that is dropped.
+    /// Drops expired sessions. An engine rolls back the transaction of a session that is dropped.
     fn sweep(&self) {
         let mut state = self.state();
         state.idle.retain(|held| held.used.elapsed() < IDLE_KEPT);
@@ -106,7 +106,8 @@ impl Sessions {
     }
 
     pub(crate) async fn open(&self, login: Login) -> Result<Held, Refusal> {
-        // After a failover, a statement on an old session would fail without saying whether it has run.
+        // Test an idle session before reuse: after a failover, a statement on an old session would fail without saying whether it
+        // has run.
         if let Some(mut held) = self.take_idle(&login)
             && held.passes(Step::Ping).await
         {

@@ -51,7 +51,7 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// How many records at its start are given up, with AWS's word for the reason.
+    /// How many of the batch's first records are discarded, with AWS's word for the reason.
     pub(crate) fn given_up(&self, mapping: &Mapping, now_s: u64) -> (usize, &'static str) {
         if mapping.retries_max.is_some_and(|max| self.attempts > max) {
             return (self.records.len(), "RetryAttemptsExhausted");

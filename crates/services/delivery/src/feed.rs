@@ -22,7 +22,7 @@ const BUSY_POLL: Duration = Duration::from_millis(40);
 const IDLE_POLL: Duration = Duration::from_millis(250);
 const IDLE_AFTER: Duration = Duration::from_secs(60);
 const CHECKPOINT_EVERY: Duration = Duration::from_millis(250);
-/// With one more page, a batch stays below the 5 MB of Kinesis and the 6 MB of Lambda.
+/// The size at which a batch stops growing. With one more page, a batch stays below the 5 MB of Kinesis and the 6 MB of Lambda.
 const BATCH_BYTES: usize = 2 << 20;
 
 pub(crate) trait Sink: Sync {
@@ -32,7 +32,7 @@ pub(crate) trait Sink: Sync {
     /// A stream's record in the receiver's form. None if it is not wanted.
     fn convert(&self, record: Value) -> Option<Value>;
 
-    /// Returns when all are delivered or given up.
+    /// Delivers a shard's records. Returns when each is delivered or discarded.
     fn deliver(&self, shard: &str, records: Vec<Value>) -> impl Future<Output = ()> + Send;
 }
 
@@ -41,7 +41,7 @@ pub(crate) fn backoff(failures: u64) -> Duration {
     Duration::from_millis(50 << failures.min(7))
 }
 
-/// The same for all records of one item.
+/// A hash of a record's key, equal for all records of one item.
 pub(crate) fn key_hash(record: &Value) -> u64 {
     xxhash_rust::xxh3::xxh3_64(record["dynamodb"]["Keys"].to_string().as_bytes())
 }
@@ -108,7 +108,7 @@ impl<'a> Feed<'a> {
         }
     }
 
-    /// Never returns.
+    /// Feeds the stream into the sink forever.
     pub(crate) async fn run(&self, sink: &impl Sink) {
         tokio::join!(
             self.store_checkpoints(self.state.subscribe()),
@@ -116,7 +116,8 @@ impl<'a> Feed<'a> {
         );
     }
 
-    /// The writes are unconditional: each checkpoint is consistent, and an old one only repeats records.
+    /// Stores checkpoints in the catalog as they change. The writes are unconditional: each checkpoint is consistent, and an old
+    /// one only repeats records.
     async fn store_checkpoints(&self, mut changes: watch::Receiver<Checkpoint>) {
         while changes.changed().await.is_ok() {
             let txn = Txn::new().put(self.id, &*changes.borrow_and_update());

@@ -28,7 +28,7 @@ pub(crate) fn matches(pattern: &Value, event: Option<&Value>) -> Option<bool> {
     Some(holds)
 }
 
-/// It tests all, so that each malformed one is found.
+/// Whether any pattern matches. Does not short-circuit, so that each malformed pattern is found.
 fn any(all: &[Value], test: impl Fn(&Value) -> Option<bool>) -> Option<bool> {
     all.iter()
         .try_fold(false, |found, one| Some(test(one)? || found))

@@ -108,7 +108,7 @@ impl<'a> Function<'a> {
         }
     }
 
-    /// Returns the first record that failed.
+    /// Invokes the function with a batch, and returns the index of the first record that failed.
     async fn invoke(&self, batch: Batch<'_>) -> Result<Option<usize>, ApiError> {
         // `sam local start-lambda` knows functions only by name.
         let mut parts = self

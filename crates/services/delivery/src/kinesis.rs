@@ -16,7 +16,7 @@ pub struct KinesisDestination {
     pub source: String,
     /// The Kinesis data stream.
     pub arn: String,
-    /// The unit of its records' times.
+    /// Whether record timestamps are in microseconds rather than milliseconds.
     pub has_microseconds: bool,
 }
 
@@ -129,7 +129,7 @@ impl Sink for Kinesis<'_> {
                 )
             }));
             let Some(at) = refused else { return };
-            // The later ones are sent again too, so that an item's last record comes last.
+            // Resend everything from the first refused record on, so that an item's last record arrives last.
             records.drain(..at);
             tokio::time::sleep(backoff(failures)).await;
         }

@@ -18,7 +18,7 @@ use crate::feed::backoff;
 use crate::model::METRICS;
 
 const POLL_EVERY: Duration = Duration::from_secs(2);
-/// Within the limits of both receivers.
+/// The batch limits, within those of both CloudWatch Logs and Firehose.
 const BATCH_ENTRIES_MAX: usize = 500;
 const BATCH_BYTES_MAX: usize = 1_000_000;
 const ENTRY_BYTES_MAX: usize = 250_000;
@@ -45,11 +45,11 @@ pub struct LogExport<L> {
 
 /// The next entries of a log.
 pub struct LogEntries {
-    /// Each may have several lines.
+    /// The log entries, each of which may have several lines.
     pub entries: Vec<String>,
-    /// The position after them. The first read is after `(0, 0)`.
+    /// The log position after these entries. The first read is after `(0, 0)`.
     pub end: (u64, u64),
-    /// The amount before them that is gone unread.
+    /// The amount of log before these entries that was trimmed before it could be read.
     pub dropped: u64,
 }
 
@@ -58,7 +58,7 @@ pub trait LogSource: Send + Sync + 'static {
     /// Names a log.
     type Log: Ord + Clone + Send + Sync;
 
-    /// All that are exported.
+    /// Lists all exported logs.
     fn exports(&self, view: &View) -> Result<Vec<LogExport<Self::Log>>, CatalogError>;
 
     /// Reads a log's next entries. An error is a readable message.
@@ -161,7 +161,7 @@ impl<S: LogSource> Jobs for LogJobs<S> {
                     self.catalog
                         .commit(Txn::new().put(&export.id, &Cursor { after }))
                         .await?;
-                    // Much more may be waiting.
+                    // After a large read, continue without a pause: much more may be waiting.
                     if read.entries.iter().map(String::len).sum::<usize>() > ENTRY_BYTES_MAX {
                         continue;
                     }
@@ -174,7 +174,7 @@ impl<S: LogSource> Jobs for LogJobs<S> {
     }
 }
 
-/// A long entry becomes several.
+/// Groups log entries into batches, and splits entries that are too long.
 fn batches(entries: &[String]) -> Vec<Vec<&str>> {
     let mut batches: Vec<Vec<&str>> = Vec::new();
     let mut bytes = 0;

@@ -19,7 +19,7 @@ use crate::model::METRICS;
 
 const CLAIM_TTL: Duration = Duration::from_secs(3);
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
-/// A new cursor reaches back so far, because its subscription may have been made by a gateway that has died since.
+/// A new cursor starts this far in the past, because its subscription may have been made by a gateway that has died since.
 const LOOK_BACK_MS: u64 = 30_000;
 
 /// An active subscription.
@@ -75,7 +75,7 @@ pub trait Publisher: Send + Sync + 'static {
 /// How far a subscription's events have been published. Id in the catalog: the subscription's.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Cursor {
-    /// Kept here for the event that tells of a resource's deletion.
+    /// The topic's ARN, kept here so that a resource's deletion event can be published after its subscription is gone.
     topic: String,
     since: UnixMillis,
     after: Revision,
@@ -125,7 +125,7 @@ impl<P: Publisher> Sender<P> {
         [self.publisher.inputs(), vec![key_of::<Cursor>("")]].concat()
     }
 
-    /// By the ids of subscriptions, and of the cursors that outlive theirs.
+    /// The topics by subscription id, including those of cursors whose subscriptions are gone.
     fn topics(&self) -> Result<BTreeMap<String, String>, CatalogError> {
         let view = self.catalog.view();
         let mut topics = BTreeMap::from_iter(
@@ -158,7 +158,7 @@ impl<P: Publisher> Sender<P> {
         }
     }
 
-    /// False if nothing is due.
+    /// Takes the next step of publishing a subscription's events. Returns false if nothing is due.
     async fn step(&self, id: &str, failures: &mut u64) -> Result<bool, CatalogError> {
         let view = self.catalog.view();
         let wanted = self

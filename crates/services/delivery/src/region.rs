@@ -39,7 +39,7 @@ impl Jobs for DeliveryRegion {
     type Key = Work;
 
     fn wanted(&self, view: &View) -> Result<BTreeSet<Work>, CatalogError> {
-        // A gateway without an endpoint leaves the lease to the others.
+        // A gateway that forwards neither Lambda nor Kinesis leaves the delivery lease to other gateways.
         if !["lambda", "kinesis"]
             .iter()
             .any(|service| self.client.endpoints.forwards(service))

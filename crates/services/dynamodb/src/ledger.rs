@@ -28,7 +28,7 @@ pub(crate) const KEY: &str = "id";
 pub(crate) const EXPIRES: &str = "expires";
 /// The attribute with the decision: true for commit.
 const COMMIT: &str = "commit";
-/// A commit's stamp. Decisions of format 1 have none; no partition was tapped then.
+/// The attribute with a commit's timestamp. Decisions of format 1 have none, as change capture did not exist then.
 const STAMP: &str = "stamp";
 /// The attribute with the digest of the bytes of the request that used a token.
 const FINGERPRINT: &str = "fingerprint";
@@ -146,7 +146,7 @@ fn second(second: u64) -> AttributeValue {
 }
 
 fn number(second: u64) -> Number {
-    // Seconds are far below 38 digits.
+    // The conversion cannot fail: a time in seconds has far fewer than DynamoDB's 38 digits.
     Number::from_parts(i128::from(second), 0).unwrap_or(Number::ZERO)
 }
 
@@ -157,7 +157,7 @@ fn condition(text: &str, values: Option<Item>) -> Condition {
         .expect("the condition is well formed")
 }
 
-/// The write that decides, unless it is decided.
+/// The conditional write that records a transaction's decision, unless one exists.
 pub(crate) fn decide(txn: TxnId, decision: Decision, now_s: u64) -> WriteOp {
     let mut item = key(&decision_id(txn));
     item.insert(

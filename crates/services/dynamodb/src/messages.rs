@@ -22,10 +22,10 @@ pub(crate) const PARTITION: &str = "dynamodb.partition";
 pub(crate) const CENSUS: &str = "dynamodb.census";
 /// The method that asks a node whether it runs a job that fills a table or an index.
 pub(crate) const FILLS: &str = "dynamodb.fills";
-/// The method that brings a node the seed of a partition.
+/// The RPC that sends a node the bulk-loaded content (seed) of a partition.
 pub(crate) const SEED: &str = "dynamodb.seed";
 
-/// One step of a seed. The answer is `Result<(), String>`.
+/// One message of a partition's bulk load. The answer is `Result<(), String>`.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Seed {
     Begin(PartitionNumber, Box<PartitionSpec>),
@@ -35,7 +35,7 @@ pub(crate) enum Seed {
 /// A read's consistency level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Freshness {
-    /// Everything acknowledged before it, from the leader.
+    /// Reads from the leader, and sees all earlier acknowledged writes.
     Strong,
     /// Whatever the replica has.
     Eventual,
@@ -71,7 +71,7 @@ pub(crate) enum Op {
     Write { write: Box<WriteOp>, images: bool },
     /// The first half of a transaction: check and lock.
     Prepare { txn: TxnId, writes: Vec<WriteOp> },
-    /// The second half, in the partition that has the position.
+    /// The second phase of a transaction: apply the decision in the partition that owns the hash position.
     Finish {
         txn: TxnId,
         decision: Decision,
@@ -136,7 +136,7 @@ pub(crate) enum ChangeOp {
     Shard(ShardRead),
     /// The first changes of a range.
     Page(Range<Sequence>),
-    /// The tap no longer needs what lies before this.
+    /// This change consumer no longer needs the changes before this sequence number.
     Release(TapId, Sequence),
     /// Items from this row on.
     Copy(Vec<u8>),
@@ -166,7 +166,7 @@ pub(crate) enum ShardPage {
     },
     /// There is no such shard.
     Gone,
-    /// The start is no place of the shard.
+    /// The requested start position is outside the shard.
     Outside,
     /// The start is too old.
     Trimmed,
@@ -218,7 +218,7 @@ pub(crate) enum Answer {
     Copied(Vec<Change>, Option<Vec<u8>>),
     Loaded(Vec<Loaded>),
     Replied(Box<Reply>),
-    /// With the partition's last position.
+    /// The partition's cross-region replication status, and its last hash position.
     Standing(Standing, u64),
     IndexRows(IndexRows),
 }
@@ -266,7 +266,7 @@ pub(crate) struct Measured {
     pub(crate) outbox: u64,
     /// Read units that this replica was asked for, a second.
     pub(crate) reads_per_s: u64,
-    /// Write units that it was asked for, a second.
+    /// The write units per second requested of this replica.
     pub(crate) writes_per_s: u64,
 }
 
@@ -298,7 +298,7 @@ pub(crate) enum Refusal {
     Invalid(String),
     /// Not done: no quorum, or the partition is still being brought up.
     Unavailable(String),
-    /// Nobody knows whether it was done.
+    /// It is unknown whether the request was executed.
     Unknown(String),
 }
 

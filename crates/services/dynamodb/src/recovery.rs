@@ -13,7 +13,7 @@ use crate::model::{
     NodeHome, PartitionRecord, PartitionState, Resumed, TableRecord, TableStatus, TableTaps,
 };
 
-/// The hook of tables.
+/// The disaster recovery hook of DynamoDB's tables.
 pub struct Tables;
 
 impl Recoverable for Tables {
@@ -123,7 +123,7 @@ impl Recoverable for Tables {
         }
         let partitions = catalog.list::<PartitionRecord>()?;
         let records = || partitions.iter().map(|stored| &stored.record);
-        // These have never served, and may have no log. The controller places them anew.
+        // These partitions have never served, and may have no log. The controller places them anew.
         for empty in
             records().filter(|p| p.state == PartitionState::Creating && p.split_off.is_none())
         {
@@ -210,7 +210,7 @@ fn objects_of(backup: &Backup, earliest: UnixMillis) -> Objects {
     }
 }
 
-/// A backup that grows no more. A continuous one keeps its latest restorable state, as when its table is deleted.
+/// Closes a backup, so that it stops growing. A continuous one keeps its latest restorable state, as when its table is deleted.
 fn closed(mut backup: Backup) -> Backup {
     backup.point_in_time = last_point_in_time(&backup);
     backup.state = backup

@@ -41,7 +41,7 @@ pub struct TableSurvey {
     pub billing: &'static str,
     /// Its items, as far as leaders have answered.
     pub items: u64,
-    /// Their bytes by DynamoDB's rules.
+    /// The items' size in bytes, by DynamoDB's rules.
     pub bytes: u64,
     /// Changes that its global indexes have not confirmed.
     pub outbox_entries: u64,
@@ -68,7 +68,7 @@ pub struct PartitionSurvey {
     pub leader: Option<NodeId>,
     /// Its items.
     pub items: u64,
-    /// Their bytes.
+    /// The items' size in bytes.
     pub bytes: u64,
     /// Changes that have not reached global indexes.
     pub outbox_entries: u64,
@@ -89,7 +89,7 @@ pub struct PartitionSurvey {
 pub struct MoveSurvey {
     /// The node that it leaves.
     pub leaves: NodeId,
-    /// The node that it goes to: the same, when that has lost what it had.
+    /// The node that gets the replica. It equals the leaving node if that has lost its data.
     pub joins: NodeId,
 }
 

@@ -13,7 +13,7 @@ use crate::model::{
     Snapshot, SnapshotSource, SnapshotStatus, Status,
 };
 
-/// The hook of caches.
+/// The disaster recovery hook of ElastiCache.
 pub struct Caches;
 
 impl Recoverable for Caches {
@@ -68,7 +68,8 @@ impl Recoverable for Caches {
         Ok(snapshot.and_then(|snapshot| catalog.add(id, &snapshot)))
     }
 
-    /// The names of a snapshot's objects are not random, so two histories must not both finish one.
+    /// Fails the snapshots in progress. Their object names are not random, so the original and the restored region must not both
+    /// finish one.
     fn fork(&self, catalog: &mut Draft, _: UnixMillis) -> Result<(), CatalogError> {
         catalog.change_all(|snapshot: &mut Snapshot| {
             if snapshot.status == SnapshotStatus::Creating {
@@ -239,7 +240,7 @@ fn renew(
         stored.record.resource_id == cache.resource_id
             || cache.restore_from.as_ref() == Some(&stored.id)
     });
-    // A copy has the date at which it was copied.
+    // Prefer original snapshots: a copy's date is that of the copying, not of its data.
     let mut latest = own.max_by_key(|stored| {
         (
             stored.record.copied_from.is_none(),

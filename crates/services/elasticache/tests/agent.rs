@@ -35,7 +35,7 @@ fn main() -> ExitCode {
         return quorate_engines::guard::main(args);
     }
     let mut arguments = Arguments::from_args();
-    // Each has a region's engines to itself.
+    // Run the tests one at a time: each starts a whole region's engines.
     arguments.test_threads.get_or_insert(1);
     macro_rules! trials {
         ($($test:ident),*) => {

@@ -24,7 +24,7 @@ pub(crate) struct Experiment {
     pub(crate) is_preview: bool,
     pub(crate) progress: Progress,
     pub(crate) actions: BTreeMap<String, Progress>,
-    /// By the target's name. Written before any fault begins.
+    /// The resolved resources, by target name. Written before any fault begins.
     pub(crate) resolved: BTreeMap<String, Vec<Resolved>>,
     pub(crate) created_at: UnixMillis,
     /// Tells a repeated request from another one with the same client token.
@@ -144,7 +144,7 @@ impl Experiment {
         })
     }
 
-    /// Ends it. Actions that have not ended share its fate.
+    /// Ends the experiment, together with its unfinished actions.
     pub(crate) fn end(&mut self, status: Status, reason: &str, now: UnixMillis) {
         for action in self.actions.values_mut() {
             if action.status == Status::Pending {

@@ -43,7 +43,7 @@ const DURATION: Parameter = Parameter {
     description: "How long the action lasts, in ISO 8601: from PT1S to PT12H.",
 };
 
-/// In the order of their ids.
+/// The supported actions, sorted by id.
 pub(crate) static ACTIONS: [Offer; 7] = [
     Offer {
         id: "aws:cloudwatch:assert-alarm-state",
@@ -120,7 +120,7 @@ const GROUP_ZONE: Parameter = Parameter {
     description: "The zone whose cache nodes are the target.",
 };
 
-/// In the order of their names.
+/// The supported resource types, sorted by name.
 pub(crate) static RESOURCE_TYPES: [ResourceType; 5] = [
     ResourceType {
         name: "aws:dynamodb:global-table",
@@ -176,7 +176,7 @@ pub(crate) fn is_foreign(name: &str) -> bool {
     service.is_some_and(|(service, _)| !["rds", "elasticache", "dynamodb"].contains(&service))
 }
 
-/// The names, for a refusal that says what would do.
+/// Formats the valid names for an error message.
 pub(crate) fn listed<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     let names: Vec<&str> = names.into_iter().collect();
     if names.is_empty() {

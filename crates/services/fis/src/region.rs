@@ -19,7 +19,7 @@ pub struct FisRegion {
     pub catalog: Catalog,
     /// The APIs that find targets and reboot them: RDS, ElastiCache and DynamoDB.
     pub apis: Vec<Arc<dyn Service>>,
-    /// Its faults and figures.
+    /// The interface for injecting faults into the region and observing its resources.
     pub world: Arc<dyn World>,
 }
 

@@ -14,7 +14,7 @@ const STEADY_MS: u64 = 1_000;
 pub(crate) struct Finding {
     pub(crate) has_passed: bool,
     pub(crate) has_failed_over: bool,
-    /// None where that cannot be seen.
+    /// How long the resource accepted no writes; none if that cannot be observed.
     pub(crate) without_writes_ms: Option<u64>,
     /// From the end of the fault until all copies were back.
     pub(crate) recovery_ms: Option<u64>,
@@ -147,7 +147,7 @@ pub(crate) fn verdict(findings: &[&Finding]) -> String {
     )
 }
 
-/// Rounded up, so that a short gap is not shown as none.
+/// Formats milliseconds as seconds, rounding up so that a short outage is not shown as zero.
 fn seconds(ms: u64) -> String {
     let tenths = ms.div_ceil(100);
     format!("{}.{} s", tenths / 10, tenths % 10)

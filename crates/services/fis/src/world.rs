@@ -67,13 +67,13 @@ pub struct Sight {
     pub is_settled: bool,
     /// The copies that it should have.
     pub copies: usize,
-    /// Those that run and are in sync.
+    /// The number of copies that run and are in sync.
     pub copies_ready: usize,
     /// Of a global table: writes that another region has not confirmed.
     pub waiting_writes: Option<u64>,
 }
 
-/// One region from inside.
+/// Fault injection and internal observation for one region.
 pub trait World: Send + Sync {
     /// Begins a fault. The answer says what else the fault hits, and is empty if it hits only its target.
     fn inject<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<String, Trouble>>;

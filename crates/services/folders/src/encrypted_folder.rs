@@ -28,7 +28,7 @@ pub enum EncryptionError {
     /// The key cannot be read from the catalog.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
-    /// The file system.
+    /// A file system operation on the folder failed.
     #[error(transparent)]
     Folder(#[from] EngineError),
 }
@@ -194,14 +194,14 @@ mod tests {
 
     use super::*;
 
-    /// Stored folders depend on it. The figures are those of test case 2 in RFC 4231.
+    /// Existing encrypted folders depend on this key derivation. The values are those of test case 2 in RFC 4231.
     #[test]
     fn a_key_is_the_hmac_of_the_name() {
         let key = super::derive("Jefe", "what do ya want for nothing?");
         assert_eq!(hex::encode(&key[..8]), "164b7a7bfcf819e2");
     }
 
-    /// A catalog in memory never waits.
+    /// Resolves a future without a runtime, which works because an in-memory catalog never waits.
     fn at_once<T>(work: impl Future<Output = Result<T, CatalogError>>) {
         let polled = pin!(work).poll(&mut Context::from_waker(Waker::noop()));
         assert!(matches!(polled, Poll::Ready(Ok(_))));

@@ -92,7 +92,7 @@ impl Kind {
         }
     }
 
-    /// Names do not differ by case.
+    /// The catalog id of an entity. Names are case-insensitive.
     pub(crate) fn key(self, name: &str) -> String {
         format!("{}/{}", self.words().in_arn, name.to_ascii_lowercase())
     }
@@ -103,7 +103,7 @@ impl Kind {
 #[serde(default)]
 pub(crate) struct Entity {
     pub(crate) kind: Kind,
-    /// Twelve digits, or `aws`.
+    /// The owning account: twelve digits, or `aws`.
     pub(crate) account: String,
     pub(crate) name: String,
     pub(crate) path: String,
@@ -111,12 +111,12 @@ pub(crate) struct Entity {
     pub(crate) created_at: UnixMillis,
     pub(crate) description: Option<String>,
     pub(crate) tags: BTreeMap<String, String>,
-    /// Documents by their names.
+    /// The inline policy documents, by name.
     pub(crate) inline: BTreeMap<String, String>,
     /// ARNs of managed policies.
     pub(crate) attached: BTreeSet<String>,
     pub(crate) boundary: Option<String>,
-    /// Signs its session tokens. No client ever sees it.
+    /// The secret that signs this entity's session tokens. No client ever sees it.
     pub(crate) session_secret: String,
     /// The ids of a user's groups.
     pub(crate) groups: BTreeSet<String>,

@@ -10,7 +10,7 @@ use crate::error::{Result, require};
 use crate::managed::READS;
 use crate::model::{Entity, Kind, generate_id};
 
-/// A user on this path goes with its last key.
+/// The IAM path of users that `quorate keys` creates. Such a user is deleted with its last key.
 const PATH: &str = "/quorate-keys/";
 const ITEM_WRITES: &[&str] = &[
     "dynamodb:BatchWriteItem",
@@ -24,7 +24,7 @@ const ITEM_WRITES: &[&str] = &[
 /// The permissions of a new key.
 #[derive(Debug, Default)]
 pub struct Limits {
-    /// It changes nothing.
+    /// Whether the key is read-only.
     pub is_read_only: bool,
     /// Prefixes of actions, as in `rds`.
     pub services: Vec<String>,
@@ -134,7 +134,7 @@ impl Account {
             .collect()
     }
 
-    /// False if no user has this key.
+    /// Deletes an access key. Returns false if no user has it.
     pub fn remove_key(&mut self, id: &str) -> bool {
         let Some(mut user) = self.holder_of(id).cloned() else {
             return false;

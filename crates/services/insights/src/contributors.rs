@@ -16,7 +16,7 @@ use crate::load::{Key, Load, Slot, Span};
 use crate::region::InsightsRegion;
 
 pub(crate) const RETENTION_DAYS: u64 = 15;
-/// Of each rule, minute and gateway. The others are one count without a key.
+/// The most hot keys stored per rule, minute and gateway. The rest are summed into one count without a key.
 const STORED_KEYS_MAX: usize = 25;
 
 pub(crate) fn rules(view: &View) -> Result<Vec<ContributorRule>, CatalogError> {

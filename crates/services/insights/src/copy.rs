@@ -22,7 +22,7 @@ const DIGESTS: &str = "insights.digests";
 const HOUR: &str = "insights.hour";
 const UPKEEP_EVERY_MINUTES: u64 = 5;
 
-/// One copy. Cheap to clone.
+/// One voter's copy of the load history. Cheap to clone.
 #[derive(Clone)]
 pub struct HistoryCopy(Arc<Store>);
 
@@ -69,7 +69,7 @@ impl HistoryCopy {
         tokio::task::spawn_blocking(move || work(&store)).await?
     }
 
-    /// Works until the future is dropped.
+    /// Enforces retention and fills gaps from the other zones, until the future is dropped.
     pub async fn run(self, region: InsightsRegion, own: NodeId, minute_s: u64) {
         loop {
             if let Err(error) = self.upkeep(&region, &own).await {

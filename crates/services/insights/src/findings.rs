@@ -13,7 +13,7 @@ use crate::region::InsightsRegion;
 use crate::sessions::{BACKUP, CPU, IDLE, QUORUM, STANDBY, Session};
 
 const LISTED_MAX: usize = 25;
-/// Shorter waits for locks, and shorter pauses in a transaction, are ordinary work.
+/// The least time that a lock wait or an idle transaction must last to be reported.
 const BLOCKED_S_MIN: f64 = 1.0;
 const IDLE_S_MIN: f64 = 5.0;
 /// Average active sessions below which an instance is not busy.
@@ -23,15 +23,15 @@ const LOAD_MIN: f64 = 0.2;
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Overview {
-    /// Sentences, the most important first.
+    /// The findings as sentences, most important first.
     pub findings: Vec<String>,
-    /// The highest load first.
+    /// The wait events, highest load first.
     pub waits: Vec<Share>,
-    /// The highest load first.
+    /// The statements, highest load first.
     pub statements: Vec<Share>,
-    /// The oldest first.
+    /// The current sessions, oldest first.
     pub sessions: Vec<Session>,
-    /// Where they run.
+    /// The node on which the sessions run.
     pub node: Option<NodeId>,
 }
 
@@ -61,7 +61,7 @@ const WAIT: &str = "db.wait_event.name";
 const STATEMENT: &str = "db.sql.statement";
 
 impl InsightsRegion {
-    /// With the load of the last `seconds`. A node that does not answer is a finding.
+    /// Builds an instance's overview, with the load of the last `seconds`. A node that does not answer is a finding.
     pub async fn overview(&self, instance: &Monitored, seconds: u64) -> Result<Overview, Refusal> {
         let now_s = UnixMillis::now().seconds();
         let (load, sessions) = tokio::join!(
@@ -107,7 +107,7 @@ fn waiting_for(wait: &str) -> String {
     }
 }
 
-/// The sessions that wait for one, also through others.
+/// The number of sessions that the session `head` blocks, directly or indirectly.
 fn behind(sessions: &[Session], head: u64) -> usize {
     let mut queue = BTreeSet::from([head]);
     loop {

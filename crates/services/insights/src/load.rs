@@ -10,14 +10,14 @@ use xxhash_rust::xxh3::xxh3_64;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Key {
     pub(crate) wait: String,
-    /// The id of its text.
+    /// The id of the statement's text.
     pub(crate) statement: u64,
     pub(crate) user: String,
     pub(crate) host: String,
     pub(crate) database: String,
     pub(crate) application: String,
     pub(crate) session_type: String,
-    /// Of Contributor Insights, whose only other dimension is the gateway, in `host`.
+    /// The item's key, for Contributor Insights. Its only other dimension is the gateway, stored in `host`.
     pub(crate) item_key: Vec<String>,
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct Slot {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Load {
-    /// By their first seconds.
+    /// The time slots, by their first second.
     pub(crate) slots: BTreeMap<u64, Slot>,
     pub(crate) keys: BTreeMap<u64, Key>,
     pub(crate) texts: BTreeMap<u64, String>,
@@ -61,7 +61,7 @@ impl Slot {
 }
 
 impl Span {
-    /// As one period.
+    /// A span that covers the whole range as a single period.
     pub(crate) fn whole(seconds: Range<u64>) -> Span {
         Span {
             period_s: seconds.end - seconds.start,
@@ -70,7 +70,7 @@ impl Span {
     }
 }
 
-/// As at AWS, only `GetDimensionKeyDetails` has more of a statement.
+/// The most characters of a statement in lists. As at AWS, only `GetDimensionKeyDetails` returns more.
 const LISTED_CHARS_MAX: usize = 500;
 
 impl Load {
@@ -135,7 +135,7 @@ impl Load {
         self.slots.values().map(|slot| slot.samples).sum()
     }
 
-    /// Of its samples and counts. Those of disjoint parts add up.
+    /// A digest of the samples and counts. The digests of disjoint parts add up to that of the whole.
     pub(crate) fn digest(&self) -> u64 {
         self.slots
             .iter()

@@ -94,7 +94,7 @@ impl Group {
         }
     }
 
-    /// Its parts with the most load, in that order.
+    /// Splits this group by the dimensions `by`, and returns the subgroups with the most load, highest first.
     pub(crate) fn top(&self, load: &Load, by: &[&'static Dimension], limit: usize) -> Vec<Group> {
         let mut totals = BTreeMap::<u64, u64>::new();
         for (id, count) in load

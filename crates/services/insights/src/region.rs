@@ -69,7 +69,7 @@ impl InsightsRegion {
             .next())
     }
 
-    /// The answers of a majority. The other calls go on.
+    /// Sends an RPC to all voters, and returns once a majority has replied. The remaining calls continue.
     async fn ask<Q: Serialize + Send + Sync + 'static, A: DeserializeOwned + Send + 'static>(
         &self,
         method: &'static str,

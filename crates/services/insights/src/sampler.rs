@@ -20,9 +20,9 @@ use crate::region::InsightsRegion;
 use crate::sessions::{CPU, Session, connect};
 use crate::store::HOUR_S;
 
-/// A node that dies loses so many seconds of samples. It divides an hour, so that a batch belongs to one file.
+/// The seconds of samples in one batch, which a node loses if it dies. It divides an hour, so that a batch belongs to one file.
 const BATCH_S: u64 = 5;
-/// In each hour. Further sessions keep only their waits.
+/// The most distinct combinations of session dimensions per hour. Further sessions keep only their wait event.
 const KEYS_MAX: usize = 4_000;
 
 /// Samples until the future is dropped. Each engine has a task, so that one that hangs holds up no other.
@@ -62,7 +62,7 @@ async fn sample(host: Arc<AgentHost>, region: InsightsRegion, instance: Monitore
     let mut keys = BTreeSet::new();
     let mut last_s = 0;
     loop {
-        // In the middle of a second, so that a timer's jitter skips none.
+        // Sample in the middle of each second, so that timer jitter skips no second.
         tokio::time::sleep(Duration::from_millis(1_500 - UnixMillis::now().0 % 1_000)).await;
         let at_s = UnixMillis::now().seconds();
         if at_s / BATCH_S != last_s / BATCH_S && !batch.slots.is_empty() {

@@ -18,7 +18,7 @@ use crate::statement::{Dialect, without_literals};
 const LIST: &str = "insights.sessions";
 const END: &str = "insights.end-session";
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// The oldest are listed.
+/// The most sessions listed; the oldest are kept.
 const LISTED_MAX: usize = 1_000;
 
 pub(crate) const CPU: &str = "CPU";
@@ -27,7 +27,7 @@ pub(crate) const STANDBY: &str = "Replication:Standby";
 pub(crate) const QUORUM: &str = "Volume:WriteQuorum";
 pub(crate) const BACKUP: &str = "Archive:Backup";
 
-/// A `UserSession` that may leave its node.
+/// A `UserSession` without its statement's literals, so that it can be sent to other nodes.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Session {

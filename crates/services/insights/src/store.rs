@@ -14,9 +14,9 @@ pub(crate) const HOUR_S: u64 = 3_600;
 /// A later format gets another file extension, so that this release leaves its files alone.
 const ENDING: &str = ".v1";
 const CONTEXT: &[u8] = b"insights 1";
-/// Beyond this, the oldest hours of all instances go early.
+/// The size limit of the history. Beyond it, the oldest hours of all instances are deleted early.
 pub(crate) const BYTES_MAX: u64 = 1 << 30;
-/// The most that one answer has.
+/// The most dimension keys in one reply.
 const KEYS_MAX: usize = 20_000;
 const COUNTS_MAX: usize = 400_000;
 
@@ -109,7 +109,7 @@ impl Store {
         Ok(all)
     }
 
-    /// None if the answer would be too large.
+    /// Reads a resource's load over a time span; none if the result would be too large.
     pub(crate) fn read(&self, resource: &str, span: &Span) -> io::Result<Option<Load>> {
         let _reading = self.files.read().expect("no holder panics");
         let mut periods = Load::default();
@@ -163,7 +163,8 @@ impl Store {
             .collect())
     }
 
-    /// Keeps one file for each hour from a resource's first hour on, and nothing of other resources. Returns the first hour that has space.
+    /// Compacts each retained hour into one file, and deletes expired hours and unlisted resources. Returns the first hour within
+    /// the size limit.
     pub(crate) fn tidy(
         &self,
         first_hours: &BTreeMap<String, u64>,

@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 use quorate_base::UnixMillis;
 use quorate_wire::access::{Malformed, Policy, PolicyKind};
 
-/// It never changes, so that it is parsed once.
+/// A KMS key's policy and grants. The value is immutable, so it is parsed only once.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Access {
-    /// As the user wrote it.
+    /// The key policy's text, as the user wrote it.
     pub(crate) policy: String,
-    /// By their ids.
+    /// The key's grants, by id.
     pub(crate) grants: BTreeMap<String, Grant>,
     #[serde(skip)]
     parsed: OnceLock<Arc<Policy>>,
@@ -60,7 +60,7 @@ impl Access {
 
     fn document(&self) -> String {
         let Ok(mut document @ Value::Object(_)) = serde_json::from_str(&self.policy) else {
-            // The evaluator says what is wrong with it.
+            // Pass a malformed policy on unchanged: the evaluator reports the error.
             return self.policy.clone();
         };
         let own = match document["Statement"].take() {
@@ -94,7 +94,7 @@ impl Grant {
     fn statements(&self) -> impl Iterator<Item = Value> {
         self.operations.iter().filter_map(|operation| {
             let condition = match (operation.as_str(), &self.constraint) {
-                // As statements, these would reach beyond this grant.
+                // Skip these two operations: as policy statements, they would allow more than this grant does.
                 ("CreateGrant" | "RetireGrant", _) => return None,
                 ("DescribeKey", _) | (_, None) => json!({}),
                 (_, Some(constraint)) => constraint.condition(),
@@ -103,7 +103,7 @@ impl Grant {
         })
     }
 
-    /// The policy for `RetireGrant`, on which the key's own has no say.
+    /// The policy that authorizes `RetireGrant`. The key's policy does not apply to that action.
     pub(crate) fn retirement(&self, account: &str) -> Arc<Policy> {
         let may_retire = self
             .operations

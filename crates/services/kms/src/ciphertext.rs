@@ -43,7 +43,7 @@ impl Ciphertext<'_> {
         .concat()
     }
 
-    /// None for bytes that Quorate did not make.
+    /// Parses a `CiphertextBlob`; none for bytes that Quorate did not make.
     pub(crate) fn parse(blob: &[u8]) -> Option<Ciphertext<'_>> {
         let (key_id, rest) = blob.strip_prefix(MAGIC)?.split_at_checked(KEY_ID_BYTES)?;
         let (generation, encrypted) = rest.split_first_chunk()?;

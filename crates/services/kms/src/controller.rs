@@ -11,7 +11,7 @@ use crate::names::Alias;
 
 const POLL_EVERY: Duration = Duration::from_secs(60);
 
-/// Decides about keys.
+/// The controller that rotates and deletes KMS keys when due.
 pub struct KeyController;
 
 impl Controller for KeyController {

@@ -22,7 +22,7 @@ pub(crate) struct KmsKey {
     pub(crate) state: KeyState,
     pub(crate) access: Arc<Access>,
     pub(crate) tags: BTreeMap<String, String>,
-    /// Oldest first. The last one encrypts, and all decrypt.
+    /// The key's materials, oldest first. The newest encrypts, and all decrypt.
     pub(crate) materials: Vec<Material>,
     pub(crate) rotation: Option<Rotation>,
 }
@@ -37,7 +37,7 @@ pub(crate) enum KeyState {
     #[default]
     Enabled,
     Disabled,
-    /// With the time of its deletion.
+    /// The key is scheduled for deletion at this time.
     PendingDeletion(UnixMillis),
 }
 

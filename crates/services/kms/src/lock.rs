@@ -13,7 +13,7 @@ use quorate_control::{CatalogError, Record, Stored, Txn, View};
 use crate::key::{KeyState, KmsKey};
 use crate::names::{OfKey, find};
 
-/// Other regions recognise a lock by these words, so they must not change.
+/// The error message for a key that is not enabled. Other regions match this text, so it must not change.
 const LOCKED: &str = "The KMS key is not accessible: ";
 
 /// A key that cannot be used. Id in the catalog: the key's id.
@@ -30,11 +30,11 @@ pub struct Lock {
 /// Why a key cannot be used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LockCause {
-    /// `EnableKey` ends this.
+    /// The key is disabled, until `EnableKey`.
     Disabled,
-    /// `CancelKeyDeletion` and `EnableKey` end this.
+    /// The key is pending deletion, until `CancelKeyDeletion` and `EnableKey`.
     PendingDeletion,
-    /// Nothing ends this.
+    /// The key is permanently deleted.
     Deleted,
 }
 

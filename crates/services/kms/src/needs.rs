@@ -41,7 +41,7 @@ pub fn complete(view: &View, need: Need) -> Result<Vec<Need>, CatalogError> {
 }
 
 fn with_key(view: &View, mut need: Need, key: &Stored<KmsKey>) -> Result<Need, CatalogError> {
-    // It may have named an alias.
+    // Use the key's own ARN: the request may have named an alias.
     need.resource.clone_from(&key.record.arn);
     let aliases = view.select(|alias: &Alias| alias.target == key.id)?;
     Ok(with_spec(need)

@@ -24,13 +24,13 @@ pub enum NeighbourError {
     /// The region does not answer.
     #[error(transparent)]
     Link(#[from] LinkError),
-    /// It cannot do that now.
+    /// The other region cannot serve the request now.
     #[error("the other region cannot answer: {0}")]
     Failed(String),
     /// An object is gone or damaged there.
     #[error("in the other region, {0}")]
     Lost(String),
-    /// Its answer is of another release.
+    /// The other region's reply cannot be parsed, as from an incompatible release.
     #[error("the other region's answer cannot be read: {0}")]
     Unreadable(#[from] serde_json::Error),
     /// A file or a connection of this node has failed.

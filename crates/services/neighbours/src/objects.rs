@@ -19,7 +19,7 @@ use crate::Shares;
 use crate::neighbour::{Neighbour, NeighbourError};
 
 const PART: &str = "archive.part";
-/// All parts in flight must pass a link of 10 Mbit/s within a call's time limit.
+/// The size of one part of an object. All parts in flight must pass a link of 10 Mbit/s within a call's time limit.
 const PART_BYTES: usize = 1 << 20;
 const PARTS_IN_FLIGHT: usize = 3;
 

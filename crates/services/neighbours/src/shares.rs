@@ -11,7 +11,7 @@ use quorate_control::{Catalog, CatalogError, Record, Stored, Txn};
 
 const LIFE_MS: u64 = 24 * 3_600_000;
 
-/// Id in the catalog: the region, and the name of the backup.
+/// Another region's permission to read one backup. Id in the catalog: the region, and the name of the backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Share {
     region: RegionName,
@@ -46,7 +46,7 @@ impl<'a> Shares<'a> {
         self.now.millis_since(share.used_at)
     }
 
-    /// Opens a backup that lies in one folder.
+    /// Lets the other region read a backup that lies in one folder.
     ///
     /// # Errors
     /// When the catalog does not answer.
@@ -55,7 +55,7 @@ impl<'a> Shares<'a> {
             .await
     }
 
-    /// Opens the folders of a backup. `folders` is not polled if that is open already.
+    /// Lets the other region read a backup's folders. `folders` is not polled if the backup is already shared.
     ///
     /// # Errors
     /// When `folders` fails, or the catalog does not answer.

@@ -55,7 +55,7 @@ impl Ends {
             .inspect(|end| end.called.notify_one())
     }
 
-    /// Keeps an end, and the task that serves it, for as long as it is called.
+    /// Registers a tunnel's end and the task that serves it, and keeps them until the tunnel falls idle.
     fn keep(
         &self,
         id: TunnelId,
@@ -189,7 +189,7 @@ impl Neighbour {
             .await?
         {
             let mut written = std::pin::pin!(writer.write_all(&bytes));
-            // A reader that waits for its disk must not pass for a lost region.
+            // Keep the tunnel alive while the reader waits for its disk, or the other end would consider this region lost.
             while timeout(RECEIVE_WAIT, &mut written)
                 .await
                 .ok()

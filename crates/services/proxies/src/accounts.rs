@@ -15,7 +15,7 @@ const READ_WITHIN: Duration = Duration::from_secs(5);
 pub(crate) struct Secrets(pub(crate) BTreeMap<String, Result<(String, String), String>>);
 
 impl Secrets {
-    /// Reads all again. While Secrets Manager does not answer, the last values stay.
+    /// Rereads all of a proxy's secrets. While Secrets Manager does not answer, the last values stay.
     pub(crate) async fn reread(&self, client: &Client, proxy: &Proxy) -> Secrets {
         let client = client.acting_as(Actor::of_role(&proxy.role_arn, "rds"));
         let mut secrets = BTreeMap::new();

@@ -13,7 +13,7 @@ use crate::host::ProxyHost;
 const WELL_EVERY: Duration = Duration::from_secs(60);
 const UNWELL_EVERY: Duration = Duration::from_secs(3);
 
-/// Tries again whenever the proxy, its database or its secrets change.
+/// Probes the target's health, and again whenever the proxy, its database or its secrets change.
 pub(crate) async fn follow(
     host: &ProxyHost,
     proxy: &dyn Proxy,
@@ -37,7 +37,7 @@ pub(crate) async fn follow(
             .borrow()
             .as_ref()
             .is_some_and(|it| it.reason.is_none());
-        // Logins would keep a serverless cluster awake.
+        // Do not keep probing a healthy cluster that can pause: the logins would keep it awake.
         let repeats = !is_well || !setup.database.is_some_and(|it| it.pauses);
         tokio::select! {
             _ = setups.changed() => {}
@@ -47,7 +47,7 @@ pub(crate) async fn follow(
     }
 }
 
-/// One user who can log in makes the target available.
+/// Tries to log in to a server. One user who can log in makes the target available.
 async fn probe(proxy: &dyn Proxy, server: SocketAddr, secrets: &Secrets, database: &str) -> Health {
     let mut reason = Some("AUTH_FAILURE");
     let mut description = None;

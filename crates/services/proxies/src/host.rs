@@ -17,9 +17,9 @@ use crate::accounts::Secrets;
 use crate::routes::Setup;
 use crate::site::Site;
 
-/// Wrong passwords cause no more reads than this allows.
+/// The minimum interval between reads of the secrets, which rate-limits the reads that wrong passwords trigger.
 const REREAD_PAUSE: Duration = Duration::from_millis(500);
-/// For forwarded secrets and the role's permissions, whose changes are not watched.
+/// The interval for rereading forwarded secrets and the role's permissions, whose changes are not watched.
 const REREAD_EVERY: Duration = Duration::from_secs(60);
 
 pub(crate) struct ProxyHost {

@@ -27,9 +27,9 @@ const DRAIN_POLL_EVERY: Duration = Duration::from_millis(5);
 /// The proxies of one region.
 pub struct Proxies {
     site: Arc<Site>,
-    /// By their resource ids.
+    /// The running proxies, by resource id.
     running: Mutex<BTreeMap<String, Running>>,
-    /// None without proxies.
+    /// This gateway's report to the catalog; none while there are no proxies.
     report: watch::Sender<Option<ProxyGateway>>,
 }
 
@@ -97,7 +97,7 @@ impl Proxies {
         }
     }
 
-    /// Returns the time until the next poll.
+    /// Reconciles the running proxies with the catalog, and returns the time until the next poll.
     fn reconcile(&self) -> Result<Duration, CatalogError> {
         let mut running = self.running();
         let view = self.site.catalog.view();
@@ -155,7 +155,8 @@ impl Proxies {
         })
     }
 
-    /// Apart from `follow`, so that routes change while the catalog elects a leader.
+    /// Writes this gateway's reports to the catalog. It runs apart from `follow`, so that routes still change during a catalog
+    /// election.
     async fn send_reports(&self) {
         let mut reports = self.report.subscribe();
         loop {

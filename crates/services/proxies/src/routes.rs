@@ -10,7 +10,7 @@ use quorate_rds::offerings::{Program, program_version};
 use quorate_rds::proxies::{Database, Drain, Proxy};
 
 const IDLE_SERVER_TIMEOUT: Duration = Duration::from_secs(300);
-/// A serverless cluster pauses only without connections.
+/// The idle timeout of pooled connections to a serverless cluster, which pauses only without connections.
 const IDLE_SERVERLESS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A snapshot of one proxy's configuration.
@@ -19,9 +19,9 @@ pub(crate) struct Setup {
     pub(crate) name: String,
     pub(crate) proxy: Proxy,
     pub(crate) database: Option<Database>,
-    /// Of the writer, and of the readers.
+    /// The routes to the writer and to the readers.
     pub(crate) routes: [Route; 2],
-    /// Those in force, by their ids.
+    /// The active drain requests, by id.
     pub(crate) drains: Vec<(String, Drain)>,
 }
 
@@ -38,7 +38,8 @@ impl Setup {
         stored: Stored<Proxy>,
         now: UnixMillis,
     ) -> Result<Setup, CatalogError> {
-        // In this order, a drain is never seen to be over while the endpoint still leads to the old server.
+        // Read the drains before the endpoints, so that a drain never appears to be over while the endpoint still leads to the
+        // old server.
         let drains = view
             .list::<Drain>()?
             .into_iter()
@@ -75,7 +76,7 @@ impl Setup {
         })
     }
 
-    /// `gateways` divide the connections among them.
+    /// The pooler's configuration, with the connection limit divided among `gateways`.
     pub(crate) fn config(&self, gateways: usize) -> Config {
         let proxy = &self.proxy;
         let group = &self.proxy.group;

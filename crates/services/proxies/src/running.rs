@@ -18,7 +18,7 @@ use crate::routes::Setup;
 use crate::site::Site;
 use crate::{health, metrics};
 
-/// Dropping it closes all its connections.
+/// A running DB proxy. Dropping it closes all its connections.
 pub(crate) struct Running {
     pub(crate) host: Arc<ProxyHost>,
     pub(crate) proxy: Arc<dyn Proxy>,
@@ -67,7 +67,7 @@ impl Running {
         }
     }
 
-    /// None for an endpoint of another proxy.
+    /// The role of one of this proxy's endpoints; none for another proxy's endpoint.
     pub(crate) fn role_of(&self, endpoint: &str) -> Option<Role> {
         let setup = self.host.setup.borrow();
         setup.proxy.listeners(&setup.name).get(endpoint).map(|it| {
@@ -99,7 +99,8 @@ async fn maintain(host: &ProxyHost, proxy: &dyn Proxy) {
     loop {
         tokio::select! {
             () = tokio::time::sleep(Duration::from_secs(1)) => proxy.maintain(),
-            // Otherwise a password that the database never accepted would reach the open connections.
+            // Renew pooled connections when secrets change. Otherwise a password that the database never accepted would give
+            // access to them.
             _ = secrets.changed() => proxy.renew_connections(),
         }
     }

@@ -25,7 +25,7 @@ pub struct Site {
     pub connector: TlsConnector,
     /// Takes the proxies' metrics.
     pub recorder: Recorder,
-    /// The rest.
+    /// The gateway's other services that proxies use.
     pub services: Box<dyn GatewayServices>,
 }
 

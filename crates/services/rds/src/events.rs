@@ -7,7 +7,7 @@ use crate::model::{
     Event, EventCategory, EventSource, Snapshot, SnapshotStatus, cluster_named, told_of_cluster,
 };
 
-/// Whose resources these are.
+/// The region and the account that own the resources.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ResourceOwner {
     /// The region.

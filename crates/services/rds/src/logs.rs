@@ -8,10 +8,10 @@ use quorate_control::Boxed;
 /// The method's name among the calls between processes.
 pub const LOGS_METHOD: &str = "rds.logs";
 
-/// Whose logs they are. The resource id is the catalog's, never a client's.
+/// The resource that owns some log files. The resource id is the catalog's, never a client's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogOwner {
-    /// A DB instance of its own.
+    /// A standalone DB instance.
     Instance(String),
     /// A member of a DB cluster.
     ClusterMember(String),
@@ -20,9 +20,9 @@ pub enum LogOwner {
 /// A question about the log files of one DB instance.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogQuestion {
-    /// Whose they are.
+    /// The resource that owns the log files.
     pub owner: LogOwner,
-    /// A piece of one of them; else which there are.
+    /// The part of a log file to read; none to list the files.
     pub piece: Option<LogPiece>,
 }
 
@@ -40,7 +40,7 @@ pub struct LogPiece {
 /// A place in a log file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogPosition {
-    /// So that the last lines are given.
+    /// Near the end, so that the last lines are returned.
     Latest,
     /// The first line.
     Beginning,
@@ -53,7 +53,7 @@ pub enum LogPosition {
 pub struct LogMark {
     /// Tells the log from those of other nodes, and from those that were there before it.
     pub log: u32,
-    /// The position in it.
+    /// The offset in that log.
     pub at: u64,
 }
 

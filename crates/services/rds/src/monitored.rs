@@ -19,7 +19,7 @@ pub struct Monitored {
     pub cluster: Option<String>,
     /// The resource id under which nodes have its server and its folder.
     pub server: String,
-    /// Where it serves.
+    /// The node on which the instance serves.
     pub node: Option<NodeId>,
     /// The nodes of its other copies.
     pub standbys: Vec<NodeId>,
@@ -43,7 +43,7 @@ const LOGS: [(&str, EngineLog); 5] = [
     ("audit", EngineLog::Audit),
 ];
 
-/// AWS's other types of log are accepted, and have no text here.
+/// Whether this type of log is really exported. AWS's other types are accepted, but have no content here.
 pub(crate) fn is_exportable(log: &str) -> bool {
     LOGS.iter().any(|(name, _)| *name == log)
 }
@@ -71,7 +71,7 @@ fn logs(settings: &[&Recorded]) -> Vec<(&'static str, EngineLog)> {
 }
 
 impl Monitored {
-    /// All of a region.
+    /// Lists all monitored DB instances of a region.
     pub fn all(view: &View) -> Result<Vec<Monitored>, CatalogError> {
         let mut all = Vec::from_iter(
             view.table::<Instance>()?
@@ -136,7 +136,7 @@ impl Monitored {
             .collect()
     }
 
-    /// AWS's name for the group of one of its logs.
+    /// The name that AWS gives the CloudWatch Logs group for one of the instance's logs.
     pub fn log_group(&self, log: &str) -> String {
         match &self.cluster {
             Some(cluster) => format!("/aws/rds/cluster/{cluster}/{log}"),

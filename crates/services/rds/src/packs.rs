@@ -21,10 +21,10 @@ use crate::model::SnapshotObject;
 /// Why packs were not stored or read.
 #[derive(Debug, thiserror::Error)]
 pub enum PacksError {
-    /// The archive.
+    /// An archive operation failed.
     #[error(transparent)]
     Archive(#[from] ArchiveError),
-    /// The data's files, or what was stored of them.
+    /// Reading or writing the data's files, or their stored form, failed.
     #[error("{0}")]
     Io(#[from] io::Error),
 }
@@ -148,7 +148,7 @@ pub(crate) async fn unpack(
     let unpacker = Arc::new(begun.map_err(io::Error::from)??);
     let mut laying = None;
     for (number, pack) in unpacker.manifest().packs().iter().enumerate() {
-        // The next one is fetched while this one is written.
+        // Fetch the next pack while this one is written.
         let fetched = async { archive.fetch_bytes(&pack.name.parse()?).await }.await;
         finish(laying.take()).await?;
         let unpacker = unpacker.clone();

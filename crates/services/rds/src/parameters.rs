@@ -100,7 +100,7 @@ impl WantedParameters {
     }
 }
 
-/// In pages.
+/// PostgreSQL's buffer cache parameter, whose unit is pages.
 const SHARED_BUFFERS: &str = "shared_buffers";
 const PAGE_BYTES: u64 = 8_192;
 

@@ -27,10 +27,10 @@ use crate::proxies::{Drain, ProxyGateway};
 
 /// Why a chain of log ends at a fork.
 pub const FORKED: &str = "the region went on from an earlier state";
-/// As a retention period: whatever is still in the archive counts, however long ago the disaster was.
+/// An unlimited retention period: whatever is still in the archive counts, however long ago the disaster was.
 pub const ANY_AGE_DAYS: u32 = u32::MAX;
 
-/// The hook of DB instances.
+/// The disaster recovery hook of DB instances.
 pub struct Instances;
 
 impl Recoverable for Instances {
@@ -144,7 +144,8 @@ impl Recoverable for Instances {
             record.trial.take_if(|trial| trial.restore.is_some());
             catalog.put(&id, &record);
         }
-        // For the same reason as below, a cluster that went back in time leaves its global cluster.
+        // A cluster that went back in time leaves its global cluster: other regions may have more data, and must not be rebuilt
+        // from it.
         for stored in catalog
             .list::<Cluster>()?
             .iter()
@@ -181,7 +182,7 @@ impl Recoverable for Instances {
         catalog.change_all(Deployment::abandon)?;
         let mut fates = Vec::new();
         for mut stored in catalog.list::<Instance>()? {
-            // Placed all at once, they would all find the same node the emptiest.
+            // Keep each instance in its old zone: placed all at once, they would all pick the same emptiest node.
             if let Some(zone) = stored.record.topology.primary_zone() {
                 stored.record.settings.zone = Some(zone);
             }
@@ -197,7 +198,8 @@ impl Recoverable for Instances {
         now: UnixMillis,
     ) -> Result<Vec<Fate>, CatalogError> {
         catalog.change_all(|deployment: &mut Deployment| {
-            // The lost zones may have completed that switchover, and the green side may have taken writes.
+            // Keep a deployment whose green side was opening: the lost zones may have completed that switchover, and it may have
+            // taken writes.
             if deployment.stage != Stage::Opening {
                 deployment.abandon();
             }
@@ -359,7 +361,7 @@ fn keep_zone(topology: &mut Topology, zone: &ZoneName, now: UnixMillis) -> Optio
         let heir = heir.clone();
         is_whole = topology.is_promotable(&heir);
         topology.members.retain(|node, _| *node == heir);
-        // The operator has accepted what it may lack.
+        // The operator has accepted that this copy may lack commits.
         (topology.in_sync, topology.second, topology.successor) = (true, None, None);
         topology.promote(&heir, "the other zones are lost", now);
     }
@@ -424,12 +426,12 @@ fn renew(
         return replace(catalog, stored, &record).map(|()| None);
     }
     let id = record.resource_id.clone();
-    // These would get the restored data, under the date at which they were asked for.
+    // Drop snapshots that are still being taken: they would get the restored data, under their earlier date.
     catalog.discard_if(|snapshot: &Snapshot| {
         snapshot.instance_resource_id == id && snapshot.object.is_none()
     })?;
     if let Some(log) = catalog.read::<InstanceBackup>(&id)? {
-        // Its archiver's epoch would outrank the new primary's.
+        // Reset the backup's archiver, whose old epoch would outrank the new primary's.
         catalog.put(
             &id,
             &InstanceBackup {

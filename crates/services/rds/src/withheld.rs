@@ -7,9 +7,10 @@ use quorate_engines::EngineError;
 use crate::model::ParameterGroup;
 use crate::offerings::{ACCEPTED_PASSWORDS, FORCE_SSL};
 
-/// Parameters that are left out one at a time; after that all of them are.
+/// The most parameters that are left out one at a time; after that, all are left out together.
 const SINGLY_MAX: usize = 32;
-/// An engine must not serve without TLS or SCRAM where its group requires it.
+/// The parameters that are never left out to get an engine started. An engine must not serve without TLS or SCRAM where its group
+/// requires it.
 const NEVER_WITHHELD: [&str; 3] = [ACCEPTED_PASSWORDS, FORCE_SSL, "require_secure_transport"];
 
 /// The parameters that an engine is started without.
@@ -18,7 +19,7 @@ pub struct Withheld {
     /// The digest of all parameters that were asked for. Another one begins a new search.
     digest: String,
     names: BTreeSet<String>,
-    /// How the engine ended with all of them.
+    /// Why the engine exited when it was started with all parameters.
     reason: String,
     search: Search,
 }
@@ -42,7 +43,7 @@ impl Withheld {
         }
     }
 
-    /// How the engine ended with them.
+    /// Why the engine exited when it was started with the withheld parameters.
     #[must_use]
     pub fn reason(&self) -> &str {
         &self.reason
@@ -69,7 +70,8 @@ impl Withheld {
             // The next start searches anew: the cause may be another one, and pass.
             Search::Found => self.give_up(),
             _ if !is_refusal => self.give_up(),
-            // An engine that was killed as it started would start without any one of them. So the second try has all again.
+            // Retry with all parameters first: if the engine was merely killed while starting, any parameter left out would get
+            // the blame.
             Search::NotBegun => {
                 let suspects = Suspects::of(group);
                 let has_any = !suspects.settings.is_empty();

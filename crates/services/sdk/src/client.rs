@@ -33,7 +33,7 @@ pub struct Actor {
 }
 
 impl Actor {
-    /// The caller of a service.
+    /// The actor for work that `service` does on behalf of this call's caller.
     #[must_use]
     pub fn of(call: &Call, service: &str) -> Actor {
         Actor {
@@ -61,7 +61,7 @@ impl Actor {
         }
     }
 
-    /// For work that was authorized beforehand. The key only selects its own tables in test mode.
+    /// The actor for work that was authorized beforehand. The key only selects its own tables in test mode.
     #[must_use]
     pub fn authorized(access_key: &str) -> Actor {
         Actor {
@@ -71,14 +71,14 @@ impl Actor {
     }
 }
 
-/// The side that gets a call.
+/// Whether a call goes to Quorate or to the forwarded endpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Route {
-    /// The one that a client's call would reach.
+    /// The endpoint that a client's call would reach.
     Public,
     /// Quorate.
     Own,
-    /// The other endpoint.
+    /// The endpoint to which the service is forwarded.
     Forwarded,
 }
 
@@ -160,7 +160,7 @@ impl From<FrontDoorError> for ApiError {
     }
 }
 
-/// Null for a body that is neither JSON nor XML, such as an empty one.
+/// Parses a JSON or XML response body. Any other body, such as an empty one, gives null.
 fn tree(body: &[u8]) -> Value {
     serde_json::from_slice(body)
         .or_else(|_| from_xml(&String::from_utf8_lossy(body)))
@@ -188,7 +188,7 @@ impl Client {
         }
     }
 
-    /// The same actor on one side.
+    /// A client for the same actor, with this route.
     #[must_use]
     pub fn routed(&self, route: Route) -> Client {
         Client {

@@ -21,7 +21,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(250);
 pub trait Jobs: Send + Sync + 'static {
     /// The name of the jobs' lease.
     const NAME: &'static str;
-    /// A job whose key changes is started again.
+    /// The key that identifies a job. A job whose key changes is started again.
     type Key: Ord + Clone + Send + Sync;
 
     /// The jobs that should run.
@@ -31,7 +31,8 @@ pub trait Jobs: Send + Sync + 'static {
     fn run(&self, key: &Self::Key) -> impl Future<Output = Result<(), CatalogError>> + Send;
 }
 
-/// Id in the catalog: [`Jobs::NAME`]. It exists only while there are jobs, and each renewal writes it.
+/// The lease that gives one gateway a kind of job. Id in the catalog: [`Jobs::NAME`]. It exists only while there are jobs, and
+/// each renewal writes it.
 #[derive(Clone, Serialize, Deserialize)]
 struct Lease {
     holder: String,
@@ -97,7 +98,7 @@ async fn one_term<J: Jobs>(
     Ok(())
 }
 
-/// Returns when the lease is lost.
+/// Keeps renewing the lease, and returns when it is lost.
 async fn renew(
     catalog: &Catalog,
     name: &str,
@@ -121,7 +122,7 @@ async fn renew(
     }
 }
 
-/// Returns when no job is wanted.
+/// Runs the wanted jobs, and returns when there are none.
 async fn supervise<J: Jobs>(view: &View, jobs: &Arc<J>) -> Result<(), CatalogError> {
     let mut changes = view.subscribe();
     let mut tasks = JoinSet::new();

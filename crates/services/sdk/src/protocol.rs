@@ -6,13 +6,13 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
 enum Protocol {
-    /// With the API's version.
+    /// The Query protocol, with the API's version.
     Query(&'static str),
-    /// With the protocol's version, and the start of `x-amz-target`.
+    /// The JSON protocol, with its version and the prefix of `x-amz-target`.
     Json(&'static str, &'static str),
 }
 
-/// botocore's name, and the signing name.
+/// The supported APIs: botocore's name, the signing name and the protocol.
 #[rustfmt::skip]
 const APIS: &[(&str, &str, Protocol)] = &[
     ("application-autoscaling", "application-autoscaling", Protocol::Json("1.1", "AnyScaleFrontendService")),
@@ -59,7 +59,7 @@ pub fn encode_segment(text: &str) -> String {
     utf8_percent_encode(text, RESERVED).to_string()
 }
 
-/// The signing name, and the request.
+/// Encodes an API call. Returns the signing name and the HTTP request.
 pub(crate) fn encode(
     api: &str,
     operation: &str,

@@ -12,10 +12,10 @@ use quorate_control::Record;
 
 use crate::schedule::Schedule;
 
-/// As AWS's: from what needs no quoting in shells and addresses.
+/// The characters of generated passwords. As at AWS, none needs quoting in shells or URLs.
 const LETTERS: &[u8] = b"ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz23456789-_.~";
 const PASSWORD_CHARS: usize = 28;
-/// ARNs end in a dash and so many random letters, names do not.
+/// The number of random letters after the last dash of a secret's ARN. Its name lacks them.
 const SUFFIX_CHARS: usize = 6;
 
 /// User and password of a master. Id in the catalog: as its ARN ends, `rds!db-…-AbCdEf`.
@@ -36,7 +36,7 @@ pub struct Secret {
     /// `RotationRules`.
     #[serde(default)]
     pub schedule: Schedule,
-    /// None until a user changes them. Until then it has its database's.
+    /// The secret's own tags; none until a user changes them. Until then it has its database's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) tags: Option<TagMap>,
 }
@@ -46,7 +46,7 @@ pub struct Secret {
 pub struct SecretVersion {
     /// `VersionId`.
     pub id: String,
-    /// In clear text: that is what the secret is there for.
+    /// The password in clear text, which the secret must be able to return.
     pub password: String,
 }
 

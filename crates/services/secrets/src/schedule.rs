@@ -52,7 +52,7 @@ impl Schedule {
         }
     }
 
-    /// How long a password is kept. None of rules that are not offered.
+    /// The rotation interval; none for unsupported rules.
     pub(crate) fn interval_ms(&self) -> Option<u64> {
         let of_days = |days: u64| (1..=DAYS_MAX).contains(&days).then(|| days * DAY_MS);
         let rate = match self {
@@ -70,7 +70,7 @@ impl Schedule {
         }
     }
 
-    /// As answers have them.
+    /// The `RotationRules` field of responses.
     pub(crate) fn shape(&self) -> Value {
         match self {
             Schedule::Days(days) => json!({ "AutomaticallyAfterDays": days }),

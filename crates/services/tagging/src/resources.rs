@@ -7,7 +7,7 @@ use quorate_wire::client::{at, text, texts};
 use quorate_wire::frame::TagMap;
 use serde_json::{Value, json};
 
-/// Bounds a forwarded endpoint that never stops paging.
+/// The most pages that are read, in case a forwarded endpoint never stops paging.
 const PAGES_MAX: usize = 1_000;
 pub(crate) const API: &str = "resourcegroupstaggingapi";
 
@@ -180,7 +180,7 @@ impl Source {
         Ok(all)
     }
 
-    /// Empty for a resource that has just gone, or that cannot have tags.
+    /// Reads a resource's tags. Empty for a resource that has just gone, or that cannot have tags.
     pub(crate) async fn tags(&self, client: &Client, arn: &str) -> Result<TagMap, ApiError> {
         match pages(
             client,

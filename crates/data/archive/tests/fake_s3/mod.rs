@@ -34,7 +34,7 @@ pub(crate) struct State {
     pub(crate) uploads: BTreeMap<String, BTreeMap<usize, Bytes>>,
     /// Every request: method, path, and the query's keys.
     pub(crate) log: Vec<String>,
-    /// Answers to give instead, in order, to requests whose line in the log holds the text.
+    /// Scripted responses, in order. Each replaces the response to a request whose log line contains its text.
     pub(crate) script: Vec<Scripted>,
     next_upload: usize,
 }

@@ -14,7 +14,7 @@ const MAGIC: &[u8] = b"quorate-snapshot 2\n";
 const UNPREPARED_MAGIC: &[u8] = b"quorate-snapshot 3\n";
 /// Bytes of a chunk, but for the last one of a file.
 pub(super) const CHUNK_BYTES: usize = 4 << 20;
-/// An older pack is not shared further. So damage to one reaches a week of snapshots at most.
+/// Maximum age of a pack that a new snapshot may reuse. So a corrupt pack affects at most a week of snapshots.
 const SHARED_FOR_MS: u64 = 7 * 24 * 3_600_000;
 
 /// Maps the files of a data folder to chunks in packs.
@@ -84,7 +84,7 @@ impl Manifest {
         chunks.map(|chunk| self.chunks[*chunk].bytes).sum()
     }
 
-    /// The packs that the next snapshot may share: those that are young, and of which this one still needs half or more.
+    /// The packs that the next snapshot may reuse: recent packs of which this snapshot still references at least half.
     #[must_use]
     pub fn worth_sharing(&self, now: UnixMillis) -> Vec<&Pack> {
         let mut needed = vec![0; self.packs.len()];
@@ -98,7 +98,7 @@ impl Manifest {
         packs.map(|(pack, _)| pack).collect()
     }
 
-    /// The bytes that are stored.
+    /// Serializes and compresses the manifest.
     ///
     /// # Errors
     /// When there is no memory to compress with.

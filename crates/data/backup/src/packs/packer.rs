@@ -43,7 +43,7 @@ pub struct Packer<S> {
 }
 
 impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
-    /// Each pack of about `pack_bytes` goes to `store`, under a name that begins with `stem`.
+    /// Creates a packer. It passes each pack of about `pack_bytes` to `store`, under a name that begins with `stem`.
     ///
     /// # Errors
     /// When there is no memory to compress with.

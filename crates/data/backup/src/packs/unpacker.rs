@@ -92,7 +92,7 @@ impl Unpacker {
                 let path = self.folder.join(&self.manifest.files[place.file].path);
                 let file = File::options().write(true).open(path)?;
                 file.write_all_at(&bytes, place.at)?;
-                // This starts the write to disk, which the sync at the end would otherwise have to do all of.
+                // Start writeback early, so that the final fsync has less to do.
                 fadvise(
                     &file,
                     place.at,

@@ -139,7 +139,7 @@ fn what_is_too_old_goes_and_what_the_first_moment_needs_stays() {
     assert_eq!(expiry(35), None);
     // 72 hours ago is between the first two bases: the first one is needed.
     assert_eq!(expiry(3), None);
-    // 48 hours ago needs the second one, and the first run's end lies above it.
+    // Restoring to 48 hours ago needs the second base backup, and the first log run, which ends after that backup.
     assert_eq!(expiry(2), Some(("b90".into(), String::new(), 2)));
     // 24 hours ago lies in the gap: nothing of the first chain is of use.
     assert_eq!(expiry(1), Some(("b90 b66 b42".into(), "a b".into(), 1)));

@@ -14,7 +14,7 @@ const LINE_BYTES_MAX: usize = 512;
 pub(super) struct Replies {
     /// The partial line, buffered while it may still need replacing.
     line: Vec<u8>,
-    /// The line is longer than any that matters: it passes.
+    /// The current line is too long to need rewriting, and passes through unchanged.
     passing: bool,
     /// Bytes left of a block of data.
     data: u64,
@@ -32,7 +32,7 @@ impl Replies {
         asked: &mut VecDeque<PendingQuery>,
         cluster: Option<&Nodes>,
     ) {
-        // The binary protocol's magic of a response, and TLS's handshake.
+        // Detect the first byte of a binary protocol response or of a TLS handshake.
         let starts = self.line.is_empty() && self.data == 0 && !self.passing;
         if starts
             && bytes
@@ -99,7 +99,7 @@ impl Replies {
     }
 }
 
-/// The answer about the nodes: the version, a line break, `host|address|port` of each with spaces between, a line break.
+/// Writes the auto discovery reply: the version, a line break, `host|address|port` of each with spaces between, a line break.
 fn tell(out: &mut Vec<u8>, head: &str, cluster: Option<&Nodes>) {
     if let Some(cluster) = cluster {
         let node = |at: &std::net::SocketAddr| format!("{0}|{0}|{1}", at.ip(), at.port());

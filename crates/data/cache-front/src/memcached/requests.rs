@@ -23,7 +23,7 @@ pub(super) enum PendingQuery {
 
 #[derive(Debug, PartialEq, Eq)]
 enum State {
-    /// In a line; what there is of it is held back.
+    /// Inside a command line. Holds the bytes buffered so far.
     Line(Vec<u8>),
     /// In a block of data: so many bytes are left.
     Data(u64),
@@ -50,7 +50,7 @@ impl Requests {
         }
     }
 
-    /// The price of the requests since the last call. None once they cannot be read.
+    /// The ECPU cost of the requests since the last call. None once the stream can no longer be parsed.
     pub(super) fn take_cost(&mut self) -> Option<Cost> {
         (self.state != State::Opaque).then(|| std::mem::take(&mut self.cost))
     }
@@ -76,7 +76,8 @@ impl Requests {
         self.cost.bytes += (keys as u64 * ECPU_BYTES).max(data_bytes(&words).unwrap_or(0));
     }
 
-    /// Takes bytes; puts into `out` what the node is sent, and into `asked` what it will answer with `MN`.
+    /// Consumes client bytes, and writes the bytes for memcached to `out`. Queues in `asked` each request that memcached will
+    /// answer with `MN`.
     pub(super) fn take(
         &mut self,
         mut bytes: &[u8],
@@ -85,7 +86,7 @@ impl Requests {
     ) {
         if self.first && !bytes.is_empty() {
             self.first = false;
-            // The binary protocol's magic and TLS's handshake.
+            // These first bytes start the binary protocol or a TLS handshake, which are not parsed.
             if matches!(bytes[0], 0x80 | 0x16) {
                 self.state = State::Opaque;
             }

@@ -21,7 +21,7 @@ pub(super) enum Answer {
     /// The command at the mark's index of [`MISSING`] is unknown.
     Missing,
     TooManyArguments,
-    /// The primary serves the mark's slot.
+    /// A `MOVED` redirect to the primary, for the slot that the mark carries.
     Moved,
     /// Replies with the number that the mark carries.
     Number,
@@ -53,7 +53,7 @@ impl Mark {
         format!("front:{}:{}", self.0 as u8, self.1)
     }
 
-    /// The mark in the engine's refusal of [`Mark::name`].
+    /// Parses the mark from the engine's unknown-command error for [`Mark::name`].
     pub(super) fn of_refusal(line: &[u8]) -> Option<Mark> {
         Mark::parse(line.strip_prefix(b"-ERR unknown command 'front:")?)
     }

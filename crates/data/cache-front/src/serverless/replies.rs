@@ -4,7 +4,7 @@ use super::mark::{Answer, Mark};
 use super::topology::Topology;
 use crate::meter::ECPU_BYTES;
 
-/// No reply that the front rewrites is longer.
+/// Maximum size of a reply that is buffered for rewriting.
 const HELD_BYTES_MAX: usize = 1 << 20;
 /// A line's beginning that is enough to read its type, its number or its mark.
 const HEAD_BYTES_MAX: usize = 128;
@@ -28,7 +28,7 @@ pub(crate) struct Replies {
 }
 
 impl Replies {
-    /// Takes bytes, and adds those for the client to `out`. Returns the bytes that their commands have not paid for.
+    /// Consumes reply bytes, and appends the client's bytes to `out`. Returns how many bytes are still to be charged as ECPUs.
     pub(crate) fn take(
         &mut self,
         mut rest: &[u8],

@@ -8,9 +8,9 @@ use crate::requests::{HELD_BYTES_MAX, Stop, argument, count, is, line};
 
 /// A replica's agent sends this to the primary's front, with the ECPUs used since its last call. The reply is the balance.
 pub const SETTLE_COMMAND: &str = "quorate-settle";
-/// AWS's limit.
+/// Maximum arguments of a command, as in AWS.
 pub(super) const ARGUMENTS_MAX: usize = 3_999;
-/// Clients connect and check their connections with these, which must work while a cache is throttled.
+/// Commands that cost no ECPUs. Clients use them to connect and for health checks, which must work while a cache is throttled.
 const FREE: [&str; 12] = [
     "asking",
     "auth",
@@ -59,7 +59,7 @@ pub(crate) enum Peer {
     Inner,
     /// A replica that has asked for the replication stream.
     Replica,
-    /// It has broken the protocol.
+    /// A client that has violated the protocol.
     Broken,
 }
 
@@ -76,7 +76,7 @@ pub(crate) struct Screen {
     peer: Peer,
     /// Inside a transaction, where the engine would queue an injected prefix command.
     in_transaction: bool,
-    /// `CLIENT REPLY SKIP` would apply to a prefix.
+    /// Set after `CLIENT REPLY SKIP`, which would suppress the reply to an injected prefix command instead.
     skips_reply: bool,
 }
 

@@ -17,7 +17,7 @@ const CLUSTER_INFO: &str = "cluster_state:ok\r\ncluster_slots_assigned:16384\r\n
 /// The cluster as one connection sees it.
 pub(crate) struct Topology<'a> {
     pub(crate) cache: &'a Serverless,
-    /// The name in the client's TLS handshake. The client can surely reach and verify that one.
+    /// The host name in the client's TLS handshake (SNI), which the client is known to reach and verify.
     pub(crate) called: Option<&'a str>,
 }
 

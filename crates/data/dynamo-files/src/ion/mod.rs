@@ -1,7 +1,7 @@
 //! The text form of Amazon Ion, as far as items have it. Source: "Amazon Ion Specification", and DynamoDB's "Amazon S3 import
 //! formats".
 //!
-//! The library of Ion's makers has no bound on nesting when it reads, and stops at a file's first mistake.
+//! Amazon's Ion library is not used: it has no nesting limit when it reads, and stops at a file's first error.
 
 mod read;
 mod write;

@@ -48,7 +48,7 @@ impl Values {
     }
 
     fn item(&mut self) -> Result<Item, Fault> {
-        // Two levels lie around an item's attributes.
+        // Allow two more nesting levels, for the outer struct and its `Item` field.
         if let AttributeValue::M(mut line) = self.value(NESTING_MAX + 2)?
             && let Some(AttributeValue::M(item)) = line.remove("Item")
         {
@@ -57,7 +57,7 @@ impl Values {
         Err(Fault::Item("A value must be a struct with the field Item"))
     }
 
-    /// Goes on after something that began on `line` and is no item: with the next line, or with the next item of this one.
+    /// Resumes parsing after a malformed item that began on `line`: at the next line, or at the next item of the current line.
     fn recover(&mut self, line: u64) -> io::Result<()> {
         if self.0.rewind(line) {
             return Ok(());

@@ -47,7 +47,7 @@ fn value(of: &AttributeValue) -> String {
     }
 }
 
-/// Every string of JSON is one of Ion.
+/// Quotes a string with JSON's escapes, which are valid in Ion too.
 fn string(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }

@@ -87,7 +87,7 @@ pub struct Condition {
 }
 
 impl Condition {
-    /// Parses and checks `text`.
+    /// Parses and validates a condition expression.
     ///
     /// # Errors
     /// When AWS refuses it; the message has the parameter's name.
@@ -99,7 +99,7 @@ impl Condition {
         condition_check::parse(kind.into(), text, placeholders)
     }
 
-    /// Whether it holds for `item`; `None` is no item, which has no attributes.
+    /// Evaluates the condition against `item`. `None` is a missing item, which has no attributes.
     #[must_use]
     pub fn eval(&self, item: Option<&Item>) -> bool {
         let nothing = Item::new();
@@ -114,7 +114,7 @@ impl Condition {
             };
             answers.push(answer);
         }
-        // Without any step there is nothing that could fail.
+        // An empty condition is true.
         answers.pop().unwrap_or(true)
     }
 
@@ -230,7 +230,7 @@ fn both(
     }
 }
 
-/// A missing value is unequal to everything, and has no order.
+/// Evaluates a comparison. A missing value is unequal to everything, and has no order.
 fn compare(
     comparator: Comparator,
     a: Option<Cow<'_, AttributeValue>>,

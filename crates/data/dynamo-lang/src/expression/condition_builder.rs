@@ -53,7 +53,7 @@ impl ConditionBuilder<'_> {
         }
     }
 
-    /// `a = b` and the like.
+    /// Validates and adds a comparison such as `a = b`.
     pub(crate) fn compare(
         &mut self,
         comparator: Comparator,
@@ -173,7 +173,7 @@ impl ConditionBuilder<'_> {
     }
 }
 
-/// A test that always holds, or never: a value is equal to itself.
+/// Builds a predicate that is always true or always false, by comparing a constant with itself.
 fn constant(holds: bool, id: usize) -> Test {
     let comparator = if holds {
         Comparator::Eq
@@ -183,7 +183,7 @@ fn constant(holds: bool, id: usize) -> Test {
     Test::Compare(comparator, Operand::Value(id), Operand::Value(id))
 }
 
-/// The same path twice would make a condition that is always true or always false.
+/// Rejects a predicate whose two operands are the same path, since its result would be constant.
 fn check_distinct(operator: &str, first: &Operand, rest: &[Operand]) -> Result<(), String> {
     match first {
         Operand::Path(path) if rest.contains(first) => Err(format!(
@@ -231,7 +231,7 @@ fn describe_bound(value: &AttributeValue) -> String {
     match value {
         AttributeValue::S(text) => format!("S:{text}"),
         AttributeValue::N(number) => format!("N:{number}"),
-        // AWS shows Java's buffer, and not what is in it.
+        // For a binary value, AWS's message prints the Java buffer object instead of its content.
         AttributeValue::B(bytes) => {
             let length = bytes.len();
             format!("B:java.nio.HeapByteBuffer[pos=0 lim={length} cap={length}]")

@@ -104,7 +104,7 @@ impl<'a> Checker<'a> {
             .expect("the grammar lets only operands stand there, and each has one parent")
     }
 
-    /// The number of operands is known to be right.
+    /// Adds a function call whose operand count is already validated.
     fn call(&mut self, name: usize, arguments: &[NodeId]) -> Result<Option<Operand>, String> {
         let name = self.parser.tokens.text_of(name);
         let first = self.operand(arguments[0]);

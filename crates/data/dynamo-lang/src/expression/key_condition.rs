@@ -53,7 +53,8 @@ impl SortCondition {
 pub struct KeyCondition {
     /// Every hash attribute and its value, in the schema's order.
     pub hash: Vec<(String, AttributeValue)>,
-    /// The sort attributes that have one value, from the schema's first on; without the last that has a condition.
+    /// Equality conditions on the leading sort key attributes, in schema order. The last sort key condition is in `range`
+    /// instead.
     pub range_equals: Vec<(String, AttributeValue)>,
     /// The last sort attribute that has a condition.
     pub range: Option<(String, SortCondition)>,
@@ -76,7 +77,7 @@ impl KeyCondition {
         KeyCondition::bind(conditions, hash_names, range_names)
     }
 
-    /// Sorts conditions by the key's attributes; all are of different attributes.
+    /// Matches conditions, each on a different attribute, to the attributes of the key schema.
     ///
     /// # Errors
     /// When one is missing, one too many, or one that the key does not allow.
@@ -158,7 +159,7 @@ fn bind_ranges(
     )))
 }
 
-/// The conditions of `text`, each with its attribute, whatever the key is.
+/// Parses a key condition into (attribute, condition) pairs, without checking them against a key schema.
 ///
 /// # Errors
 /// When AWS refuses it for any key.
@@ -260,7 +261,7 @@ fn sort_condition(
             let [value] = values.try_into().map_err(|_| no_attribute())?;
             Ok((name, SortCondition::BeginsWith(value)))
         }
-        // Refused before, by their operators.
+        // `check_operators` has already rejected all other predicates.
         _ => Err(no_attribute()),
     }
 }

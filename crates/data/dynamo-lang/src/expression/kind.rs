@@ -34,7 +34,7 @@ impl ExpressionKind {
         }
     }
 
-    /// "Invalid …Expression: " and what is wrong.
+    /// Builds the validation error "Invalid …Expression: " followed by `what`.
     pub(crate) fn error(self, what: impl AsRef<str>) -> ValidationError {
         ValidationError::new(format!("Invalid {}: {}", self.name(), what.as_ref()))
     }

@@ -92,7 +92,7 @@ const KEYWORDS: [(&str, Keyword); 9] = [
     ("DELETE", Keyword::Delete),
 ];
 
-/// Longer symbols come before their prefixes.
+/// The lexer's symbols. Longer ones come before their prefixes, so that the longest matches.
 const SYMBOLS: [(&str, Symbol); 14] = [
     ("<>", Symbol::NotEqual),
     ("<=", Symbol::LessEqual),

@@ -99,7 +99,7 @@ impl<'a> Parser<'a> {
         self.tokens.syntax_error(self.at)
     }
 
-    /// `:value`, and its token.
+    /// Consumes a `:value` placeholder, and returns its token's index.
     pub(crate) fn value(&mut self) -> Result<usize, String> {
         if self.peek() == TokenKind::ValuePlaceholder {
             Ok(self.advance())
@@ -239,7 +239,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Inside parentheses that hold an operand, or, around a whole SET value, a sum.
+    /// Continues parsing after a `term` in parentheses that allow only an operand. Parentheses around a whole SET value also
+    /// allow a sum or difference.
     fn after_operand(&mut self, frames: &mut Vec<Frame>, term: NodeId) -> Result<After, String> {
         if self.take(Symbol::Close) {
             return self.close(term);
@@ -327,7 +328,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// The parentheses around `term` are closed. Two pairs around one thing are refused at once, before what follows.
+    /// Handles the closing parenthesis after `term`. Redundant double parentheses are rejected here, before any later syntax
+    /// error.
     fn close(&mut self, term: NodeId) -> Result<After, String> {
         if matches!(self.tree.node(term), Node::Paren(_)) {
             return Err("The expression has redundant parentheses;".to_owned());

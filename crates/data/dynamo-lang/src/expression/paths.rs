@@ -60,7 +60,7 @@ pub fn check_scalar_keys<'a>(
 enum Clash {
     /// The paths are equal, or one is a prefix of the other.
     Overlap,
-    /// One takes for a map what the other takes for a list.
+    /// One path uses an attribute as a map, and the other uses it as a list.
     Conflict,
 }
 
@@ -84,7 +84,7 @@ fn clash(one: &Path, two: &Path) -> Option<Clash> {
 pub(crate) fn check_clashes(paths: &[&Path]) -> Result<(), String> {
     let mut sorted = paths.to_vec();
     sorted.sort_unstable_by(|a, b| order(a, b));
-    // Sorted, clashing paths have a clashing pair of neighbours; so the search for which two is done only if needed.
+    // Fast check: if any paths clash, two adjacent ones in sorted order do. Only then search for the pair to report.
     if sorted
         .windows(2)
         .all(|pair| clash(pair[0], pair[1]).is_none())

@@ -93,7 +93,7 @@ fn check_keys<'a>(
     }
     for key in keys {
         if key.len() > PLACEHOLDER_BYTES_MAX {
-            // AWS reports the size of a name's key only.
+            // AWS's error includes the placeholder's length for `#name`, but not for `:value`.
             let told = if sigil == '#' {
                 format!(" size of key: {}", key.len())
             } else {

@@ -114,7 +114,7 @@ enum Picked<'a> {
 }
 
 impl<'a> Picked<'a> {
-    /// `steps` lead to something in `value`.
+    /// Adds the part of `value` at the path `steps` to the selection.
     fn add(&mut self, value: &'a AttributeValue, steps: &'a [PathStep]) {
         let Some((step, rest)) = steps.split_first() else {
             *self = Picked::Whole(value);

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-/// All 573, upper case.
+/// DynamoDB's 573 reserved words, in upper case.
 #[rustfmt::skip]
 const WORDS: &[&str] = &[
     "ABORT", "ABSOLUTE", "ACTION", "ADD", "AFTER", "AGENT", "AGGREGATE", "ALL", "ALLOCATE", "ALTER", "ANALYZE", "AND", "ANY",

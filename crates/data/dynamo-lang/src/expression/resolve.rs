@@ -51,7 +51,7 @@ impl<'a> ValueTable<'a> {
     }
 }
 
-/// The path that `steps` mean.
+/// Builds a document path from parsed steps, resolving `#name` placeholders.
 pub(crate) fn resolve_path(
     tokens: &Tokens<'_>,
     steps: &[RawStep],

@@ -85,7 +85,7 @@ pub(crate) enum RawStep {
     Index(usize),
 }
 
-/// A node; numbers that are no `NodeId` are tokens.
+/// A node of the syntax tree. Plain `usize` fields are token indexes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Node {
     /// A document path.
@@ -135,7 +135,7 @@ impl Tree {
         &self.nodes[id]
     }
 
-    /// The node inside all parentheses; there are few, as doubled ones are refused.
+    /// Strips the parentheses around a node. The loop is short, because double parentheses are rejected.
     pub(crate) fn bare(&self, mut id: NodeId) -> NodeId {
         while let Node::Paren(inner) = self.nodes[id] {
             id = inner;
@@ -143,7 +143,7 @@ impl Tree {
         id
     }
 
-    /// Whether it can be compared: a path, a value, a call, or one of these in parentheses.
+    /// Whether the node can be compared: a path, a value, a call, or one of these in parentheses.
     pub(crate) fn is_operand(&self, id: NodeId) -> bool {
         matches!(
             self.nodes[self.bare(id)],
@@ -151,7 +151,7 @@ impl Tree {
         )
     }
 
-    /// Whether it can be true or false. A call may be both that and an operand; its name decides later.
+    /// Whether the node can be a condition. A function call counts as both condition and operand until its name is checked.
     pub(crate) fn is_condition(&self, id: NodeId) -> bool {
         !matches!(
             self.nodes[self.bare(id)],

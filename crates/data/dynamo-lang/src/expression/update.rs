@@ -16,11 +16,11 @@ pub(crate) enum ValueStep {
     Value(usize),
     /// The item's value at this path.
     Path(Path),
-    /// `if_not_exists(path, …)`: the last value, unless the item has something there.
+    /// `if_not_exists(path, …)`: the item's value at the path, or else the value on top of the stack.
     IfNotExists(Path),
-    /// `list_append(…, …)` of the last two.
+    /// `list_append(…, …)` of the top two values on the stack.
     ListAppend,
-    /// The sum or difference of the last two.
+    /// The sum or difference of the top two values on the stack.
     Arithmetic(Arithmetic),
 }
 
@@ -31,9 +31,9 @@ pub(crate) enum Action {
     Set(Path, Vec<ValueStep>),
     /// `REMOVE path`.
     Remove(Path),
-    /// `ADD path :value`; the number is the value's.
+    /// `ADD path :value`, with the value's index.
     Add(Path, usize),
-    /// `DELETE path :value`; the number is the value's.
+    /// `DELETE path :value`, with the value's index.
     Delete(Path, usize),
 }
 

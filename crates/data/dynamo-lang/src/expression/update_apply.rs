@@ -97,7 +97,7 @@ fn invalid_path() -> ValidationError {
     )
 }
 
-/// From the last section to the first: paths that cannot be written, then attributes that are not there.
+/// Reports an update's errors clause by clause, last clause first: unwritable paths, then missing attributes.
 fn check_sections(
     update: &Update,
     before: &Item,
@@ -173,12 +173,12 @@ fn work_out(update: &Update, action: &Action, before: &Item) -> Result<Write, Fa
     }
 }
 
-/// A parsed update has all the values that it names.
+/// Looks up one of the update's constants by index. A parsed update has every constant that it refers to.
 fn value_of(update: &Update, id: usize) -> Result<&AttributeValue, Fault> {
     update.values.get(id).ok_or(Fault::Absent)
 }
 
-/// `AttributeUpdates` adds lists to lists.
+/// Appends a list to a list, as `ADD` does in the legacy `AttributeUpdates`.
 fn append(old: &[AttributeValue], value: &AttributeValue) -> Result<Write, Fault> {
     match value {
         AttributeValue::L(more) => Ok(Write::Put(AttributeValue::L([old, more].concat()))),
@@ -271,7 +271,7 @@ fn pop(stack: &mut Vec<Worked>) -> Worked {
     stack.pop().unwrap_or(Err(Fault::Absent))
 }
 
-/// Combines the last two values. The first one's faults come before the second one's.
+/// Pops two operands and combines them. An error in the first operand takes precedence.
 fn two(
     stack: &mut Vec<Worked>,
     is_right: fn(&AttributeValue) -> bool,
@@ -300,7 +300,7 @@ fn is_number(value: &AttributeValue) -> bool {
 /// The writes to one list, by the indices before the update.
 #[derive(Debug, Default)]
 struct ListWrites {
-    /// `None` removes.
+    /// The new value for each list index; `None` removes the element.
     by_index: BTreeMap<usize, Option<AttributeValue>>,
 }
 
@@ -346,7 +346,7 @@ fn put(members: &mut Item, name: &str, value: Option<AttributeValue>) {
     }
 }
 
-/// Indices beyond the end append, in their order; no holes are left.
+/// Applies the writes to one list. Indices beyond the end append in order, and leave no holes.
 fn write_list(elements: &mut Vec<AttributeValue>, writes: ListWrites) {
     let length = elements.len();
     let mut removed = Vec::new();

@@ -54,7 +54,7 @@ struct RawAction {
     value: RawValue,
 }
 
-/// Parses and checks.
+/// Parses and validates an update expression.
 pub(crate) fn parse(
     text: &str,
     placeholders: &mut Placeholders,
@@ -173,7 +173,7 @@ fn check_value_words(parser: &Parser<'_>, from: NodeId, root: NodeId) -> Result<
     check_nodes(parser, ExpressionKind::Update, from..root + 1, root)
 }
 
-/// The names in a SET value, which AWS looks up before any value.
+/// Resolves the `#name` placeholders in a SET value. AWS does so before it resolves any `:value`.
 fn resolve_names(
     parser: &Parser<'_>,
     action: &RawAction,
@@ -231,7 +231,7 @@ fn resolve_action<'a>(
     }
 }
 
-/// ADD takes numbers and sets, DELETE only sets. Here AWS calls types by their long names.
+/// Validates an operand's type: ADD takes numbers and sets, DELETE only sets. AWS's message uses the long type names here.
 fn check_set_operand(section: Section, value: &AttributeValue) -> Result<(), String> {
     let found = match value {
         AttributeValue::SS(_) | AttributeValue::NS(_) | AttributeValue::BS(_) => return Ok(()),
@@ -318,7 +318,7 @@ impl ValueResolver<'_, '_> {
     }
 }
 
-/// AWS does not let lists be appended to what another `list_append` makes (ScyllaDB's tests against AWS).
+/// Rejects a `list_append` nested in another, as AWS does (ScyllaDB's tests against AWS).
 fn check_nesting(parser: &Parser<'_>, name: &str, arguments: &[NodeId]) -> Result<(), String> {
     let appends = |id: &NodeId| {
         let mut id = *id;
@@ -354,7 +354,7 @@ fn if_not_exists(first: Shape, second: Shape) -> Result<Shape, String> {
     })
 }
 
-/// Both operands have to be of the type `wanted`, as far as the expression itself tells.
+/// Checks that both operands have the type `wanted`, where their types are known without an item.
 fn combine(
     operator: &str,
     wanted: &'static str,

@@ -24,7 +24,7 @@ enum Place {
     Update,
 }
 
-/// Name, number of operands, place.
+/// Each function's name, operand count, and the context that allows it.
 const FUNCTIONS: [(&str, usize, Place); 8] = [
     ("attribute_exists", 1, Place::Condition),
     ("attribute_not_exists", 1, Place::Condition),
@@ -63,7 +63,7 @@ pub(crate) fn check_nodes(
                     Place::Operand
                 };
                 check_function(name, place)?;
-                // An update's operands are counted with its values.
+                // For update functions, the operand count is checked later, when values are resolved.
                 if place != Place::Update {
                     check_operand_count(name, arguments.len())?;
                 }
@@ -84,7 +84,7 @@ fn first_token(node: &Node) -> Option<usize> {
     }
 }
 
-/// The nodes that have to be true or false.
+/// Finds the nodes in positions that require a Boolean result.
 fn condition_places(tree: &Tree, nodes: Range<NodeId>, root: NodeId) -> BTreeSet<NodeId> {
     let mut places = BTreeSet::from([root]);
     // Parents have greater numbers than their children.
@@ -168,7 +168,7 @@ pub(crate) fn check_operators(tree: &Tree) -> Result<(), String> {
     if count <= OPERATORS_MAX {
         return Ok(());
     }
-    // AWS stops counting at the first one too many.
+    // AWS's message always reports the limit plus one, whatever the real count.
     Err(format!(
         "The expression contains too many operators; operator count: {}",
         OPERATORS_MAX + 1

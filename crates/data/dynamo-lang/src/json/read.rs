@@ -399,7 +399,7 @@ impl<'de> Visitor<'de> for BlobSeed {
                 text.len()
             )));
         }
-        // The last word is spelt as AWS spells it.
+        // The spelling of the error message's last word is copied from AWS.
         STANDARD
             .decode(text)
             .map_err(|_| serialization("Invalid last non-pad Base64 character dectected"))

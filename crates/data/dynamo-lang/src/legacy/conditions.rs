@@ -33,7 +33,7 @@ pub struct Expectation {
 }
 
 impl Expectation {
-    /// The comparison that it means.
+    /// Translates this `Expected` entry into a comparison.
     fn comparison(&self, attribute: &str) -> Result<LegacyCondition, ValidationError> {
         let refuse = |what: String| Err(invalid(&format!("{what} for Attribute: {attribute}")));
         if self.values.is_some() && self.value.is_some() {
@@ -91,7 +91,7 @@ impl Expectation {
     }
 }
 
-/// `Expected` and its `ConditionalOperator`.
+/// Translates the legacy `Expected` and its `ConditionalOperator` into a condition.
 ///
 /// # Errors
 /// When AWS refuses an entry, or an operator joins fewer than two.
@@ -107,7 +107,7 @@ pub fn expected(
     Ok(join(&comparisons, joined))
 }
 
-/// `QueryFilter` or `ScanFilter`, and its `ConditionalOperator`.
+/// Translates a legacy `QueryFilter` or `ScanFilter` and its `ConditionalOperator` into a condition.
 ///
 /// # Errors
 /// As `expected`.
@@ -122,7 +122,8 @@ pub fn filter(
     Ok(join(comparisons, joined))
 }
 
-/// An operator needs two conditions; the caller asks with 0 if the request has none of these parameters.
+/// Rejects a `ConditionalOperator` that joins fewer than two conditions. `count` is 0 if the request has no filter and no
+/// `Expected`.
 pub(super) fn check_joined(
     count: usize,
     joined: Option<ConditionalOperator>,

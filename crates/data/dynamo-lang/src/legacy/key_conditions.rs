@@ -8,7 +8,7 @@ use super::conditions::LegacyCondition;
 use super::operator::ComparisonOperator;
 use crate::{AttributeValue, KeyCondition, SortCondition, ValidationError};
 
-/// The key condition that the map means for a key of these attributes, each list in the schema's order.
+/// Translates legacy `KeyConditions` into a key condition. The hash and range attributes are listed in schema order.
 ///
 /// Whether the values are of the attributes' types is left to the caller.
 ///
@@ -37,14 +37,14 @@ pub fn key_conditions(
                     "Attempted conditional constraint is not an indexable operation",
                 ));
             }
-            // Any comparison of an attribute that is none of the key's leads to the message about the key.
+            // Add a dummy condition for a non-key attribute, so that `bind` reports AWS's error about the key schema.
             None => sorts.push((name.clone(), SortCondition::Eq(AttributeValue::Null))),
         }
     }
     KeyCondition::bind(sorts, hash_names, range_names)
 }
 
-/// `None` if no index can answer it.
+/// Translates a legacy comparison into a key condition. `None` if its operator is not indexable.
 fn sort_condition(condition: &LegacyCondition) -> Option<SortCondition> {
     let mut values = condition.values.iter().cloned();
     let value = values.next()?;

@@ -153,7 +153,7 @@ impl ComparisonOperator {
     }
 }
 
-/// "One or more parameter values were invalid: " and what is wrong.
+/// Builds the validation error "One or more parameter values were invalid: " followed by `what`.
 pub(super) fn invalid(what: &str) -> ValidationError {
     ValidationError::new(format!("One or more parameter values were invalid: {what}"))
 }

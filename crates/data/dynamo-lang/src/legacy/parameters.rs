@@ -32,7 +32,7 @@ pub struct ParameterUse<'a> {
 /// # Errors
 /// When the combination is invalid, with AWS's message.
 pub fn check_parameters(found: &ParameterUse<'_>) -> Result<(), ValidationError> {
-    // `KeyConditions` may stand with every expression but its own successor.
+    // The legacy `KeyConditions` may be combined with any expression except `KeyConditionExpression`.
     let has_key_expression = found.expressions.contains(&"KeyConditionExpression");
     let legacy: Vec<&str> = found
         .legacy
@@ -63,7 +63,7 @@ pub fn check_parameters(found: &ParameterUse<'_>) -> Result<(), ValidationError>
             .iter()
             .map(|name| format!("{name} is null"))
             .collect();
-        // A query's message puts it into one sentence.
+        // For Query, AWS's message says "A and B are null" instead of "A is null and B is null".
         let told = if has_query_names(found.value_expressions) {
             format!("{} are null", found.value_expressions.join(" and "))
         } else {
@@ -80,7 +80,7 @@ fn has_query_names(value_expressions: &[&str]) -> bool {
     value_expressions.len() > 1 && value_expressions.contains(&"KeyConditionExpression")
 }
 
-/// `AttributesToGet`: top-level attributes.
+/// Translates the legacy `AttributesToGet` into a projection of top-level attributes.
 ///
 /// # Errors
 /// When a name is empty, or stands there twice.

@@ -15,12 +15,12 @@ use crate::{AttributeValue, Path, Update, ValidationError};
 /// The action that a legacy update performs on an attribute.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum UpdateAction {
-    /// Replaces it; what AWS takes if none is given.
+    /// Replaces the attribute. This is the default action.
     #[default]
     Put,
     /// Adds to a number, a set or a list.
     Add,
-    /// Removes it, or elements of a set.
+    /// Removes the attribute, or elements of a set.
     Delete,
 }
 
@@ -46,7 +46,7 @@ pub struct AttributeUpdate {
     pub value: Option<AttributeValue>,
 }
 
-/// The update that the map means.
+/// Translates the legacy `AttributeUpdates` into an update.
 ///
 /// # Errors
 /// When an action cannot have the value that it has.

@@ -59,7 +59,7 @@ fn set_function(cursor: &Cursor<'_>) -> Option<&'static str> {
         .find(|name| cursor.is_word(name))
 }
 
-/// `path = set_add(path, <<…>>)`: what ADD does in an expression.
+/// Parses `path = set_add(path, <<…>>)` or `set_delete`: PartiQL's forms of ADD and DELETE.
 fn set_change(
     cursor: &mut Cursor<'_>,
     name: &str,

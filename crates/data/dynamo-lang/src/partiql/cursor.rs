@@ -16,7 +16,7 @@ const INDEX_MAX: usize = 2_147_483_647;
 #[derive(Debug)]
 pub(super) struct Cursor<'a> {
     tokens: Vec<Placed>,
-    /// The characters that begin lines after the first.
+    /// The character offset at which each line after the first begins.
     line_starts: Vec<usize>,
     at: usize,
     depth: usize,
@@ -104,7 +104,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// The end of the statement, behind one semicolon at most.
+    /// Requires the end of the statement, after an optional semicolon.
     pub(super) fn expect_end(&mut self) -> Result<(), ValidationError> {
         self.take_symbol(";");
         match self.peek() {
@@ -171,7 +171,7 @@ impl<'a> Cursor<'a> {
         self.depth -= 1;
     }
 
-    /// "what at line:column:length", of the token with this number.
+    /// Builds the error "`what` at line:column:length" for the token at index `mark`.
     pub(super) fn error_at(&self, what: &str, mark: usize) -> ValidationError {
         let placed = &self.tokens[mark.min(self.tokens.len() - 1)];
         let line = self

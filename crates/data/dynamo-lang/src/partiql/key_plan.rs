@@ -274,7 +274,7 @@ fn conjuncts(condition: &Condition) -> Vec<Range<usize>> {
     found
 }
 
-/// For each step, the first step of the part that it completes.
+/// For each step of a postfix condition, the index at which the subexpression that it ends begins.
 fn starts(steps: &[Step]) -> Vec<usize> {
     let mut starts: Vec<usize> = Vec::with_capacity(steps.len());
     let mut stack: Vec<usize> = Vec::new();
@@ -311,7 +311,7 @@ fn value(condition: &Condition, operand: &Operand) -> Option<AttributeValue> {
     }
 }
 
-/// The first part that gives the attribute one value or a list of values.
+/// Finds the first conjunct that restricts the attribute to one value or a list of values.
 fn equalities(
     condition: &Condition,
     conjuncts: &[Range<usize>],
@@ -340,7 +340,7 @@ fn values_of(condition: &Condition, test: &Test, name: &str) -> Option<Vec<Attri
     }
 }
 
-/// The first part that an index can answer for the attribute.
+/// Finds the first conjunct that can serve as a range condition on the attribute.
 fn inequality(
     condition: &Condition,
     conjuncts: &[Range<usize>],

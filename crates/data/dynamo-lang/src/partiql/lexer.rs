@@ -27,7 +27,7 @@ pub(super) struct Placed {
     pub(super) length: usize,
 }
 
-/// Longer symbols come before their prefixes.
+/// The lexer's symbols. Longer ones come before their prefixes, so that the longest matches.
 const SYMBOLS: [&str; 24] = [
     "<<", ">>", "<=", ">=", "<>", "!=", "||", "=", "<", ">", "(", ")", "[", "]", "{", "}", ",",
     ".", ":", ";", "?", "+", "-", "*",
@@ -117,7 +117,7 @@ fn is_word_start(letter: char) -> bool {
     letter.is_alphabetic() || letter == '_' || letter == '$'
 }
 
-/// Up to the closing quote; a doubled quote is one of the text's own.
+/// Reads a quoted token up to its closing quote. A doubled quote is an escaped one.
 fn quoted(letters: &[char], start: usize, quote: char) -> Option<(String, usize)> {
     let mut text = String::new();
     let mut at = start + 1;

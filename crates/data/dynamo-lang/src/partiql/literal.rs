@@ -31,7 +31,7 @@ pub(super) fn value(cursor: &mut Cursor<'_>) -> Result<AttributeValue, Validatio
     value_under(cursor, "root", 0)
 }
 
-/// `place` is where the value stands in the outermost one, as messages say it.
+/// Parses a nested literal. `place` is its path within the outermost literal, for error messages.
 fn value_under(
     cursor: &mut Cursor<'_>,
     place: &str,
@@ -80,7 +80,7 @@ fn number(digits: &str, place: &str) -> Result<AttributeValue, ValidationError> 
         .map_err(|fault| ValidationError::new(format!("{fault} under {place}")))
 }
 
-/// The parser of AWS cannot hold an exponent, or a scale, beyond 32 bits.
+/// Rejects a number whose exponent or scale exceeds 32 bits, as AWS's parser does.
 fn check_exponent(digits: &str) -> Result<(), ValidationError> {
     let Some((mantissa, exponent)) = digits.split_once(['e', 'E']) else {
         return Ok(());
@@ -121,7 +121,7 @@ fn map(
     })
 }
 
-/// An item: each of its values counts as a root.
+/// Parses an item literal. Each attribute's value counts as an outermost value.
 pub(super) fn item(
     cursor: &mut Cursor<'_>,
 ) -> Result<BTreeMap<String, AttributeValue>, ValidationError> {
@@ -134,7 +134,7 @@ pub(super) fn item(
     })
 }
 
-/// `'name': value, …}`, behind the opening brace.
+/// Parses a map literal's `'name': value, …}` after the opening brace.
 fn members<'a>(
     cursor: &mut Cursor<'a>,
     mut value: impl FnMut(&mut Cursor<'a>, &str) -> Result<AttributeValue, ValidationError>,
@@ -157,7 +157,7 @@ fn members<'a>(
     }
 }
 
-/// `<<…>>`, behind the opening: texts or numbers, all of one type and each once.
+/// Parses a set literal after its opening `<<`: distinct strings, or distinct numbers.
 fn set(cursor: &mut Cursor<'_>) -> Result<AttributeValue, ValidationError> {
     let mut elements: Vec<AttributeValue> = Vec::new();
     while !cursor.take_symbol(">>") {

@@ -15,7 +15,7 @@ use crate::{Condition, Item, Path, PathStep, ValidationError};
 pub struct Column {
     /// The path of the column's value.
     pub path: Path,
-    /// As in `z` for `m.z`, and `k[1]` for `m.k[1]`.
+    /// The column's name in the result, such as `z` for `m.z`, and `k[1]` for `m.k[1]`.
     pub name: String,
 }
 

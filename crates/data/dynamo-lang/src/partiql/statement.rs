@@ -110,7 +110,7 @@ impl Statement {
         }
     }
 
-    /// Whether it only reads; `EXISTS` stands among writes.
+    /// Whether the statement is a read. `EXISTS` counts as a write, since it belongs in write transactions.
     #[must_use]
     pub fn is_read(&self) -> bool {
         matches!(self, Statement::Select(_))
@@ -146,7 +146,7 @@ fn statement(cursor: &mut Cursor<'_>) -> Result<Statement, ValidationError> {
     Err(unexpected())
 }
 
-/// A table that is written: an index cannot be.
+/// Parses the name of the table to write, and rejects an index.
 fn table(cursor: &mut Cursor<'_>) -> Result<String, ValidationError> {
     match source(cursor)? {
         (table, None) => Ok(table),

@@ -95,7 +95,7 @@ fn comparison(
     }
 }
 
-/// `attribute_exists(a) = true` says what `attribute_exists(a)` says.
+/// Parses a comparison with a Boolean: `attribute_exists(a) = true` means the same as `attribute_exists(a)`.
 fn compared_with_truth(
     cursor: &mut Cursor<'_>,
     builder: &mut ConditionBuilder<'_>,

@@ -23,7 +23,7 @@ const FUZZERS: [(&str, fn()); 5] = [
     ("the codec of keys", values::keys_are_read),
 ];
 
-/// In one test, for the harness runs no more tests at once than there are cores.
+/// Runs all fuzzers at once in one test, because the harness runs only one test for each core.
 #[test]
 fn nothing_from_outside_panics() {
     let run = |(name, fuzzer): (&str, fn())| {

@@ -50,7 +50,7 @@ impl Change {
         page::decode_parts(std::slice::from_ref(schema), self.row())
     }
 
-    /// About how many bytes it takes.
+    /// The change's approximate size in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         let images = self.old.iter().chain(&self.new);
@@ -62,7 +62,7 @@ impl Change {
 /// and age out.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Entry {
-    /// The log's clock, which never falls; a transaction's stamp may be lower.
+    /// The change log's monotonic clock at this row. A transaction's own timestamp may be lower.
     pub(super) at_ms: u64,
     pub(super) change: Option<Change>,
 }

@@ -25,7 +25,7 @@ pub struct TapId(pub u64);
 pub struct Tap {
     /// The consumer's id.
     pub id: TapId,
-    /// Whether it takes further changes. A tap that was closed keeps those that it has.
+    /// Whether the consumer receives further changes. A closed one keeps those that it has.
     pub is_open: bool,
     /// Whether the consumer needs the item's image before each change.
     pub old_images: bool,
@@ -53,7 +53,7 @@ pub struct ShardId {
     pub generation: u32,
 }
 
-/// The changes that one tap has of a partition between two splits.
+/// A stream shard: one consumer's changes from one partition, between two splits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shard {
     /// The change consumer that owns the shard.
@@ -81,7 +81,7 @@ pub struct ChangeLog {
     pub(crate) first: Sequence,
     /// Where the next change goes.
     pub next: Sequence,
-    /// No stamp so far is above this, and no later write has one below it.
+    /// The change log's clock: no change so far has a later timestamp, and no later write gets an earlier one.
     pub clock_ms: u64,
 }
 
@@ -101,7 +101,7 @@ impl ChangeLog {
             .map(|shard| shard.kept)
     }
 
-    /// Whether rows are stored that no tap needs.
+    /// Whether rows are stored that no change consumer needs.
     #[must_use]
     pub fn has_waste(&self) -> bool {
         self.first < self.needed()
@@ -115,7 +115,7 @@ impl ChangeLog {
             .unwrap_or(self.next)
     }
 
-    /// Opens and closes shards at the next row.
+    /// Sets the change consumers, and opens or closes their shards at the next sequence number.
     pub(super) fn set_taps(&mut self, taps: Taps, own: SourceId) {
         self.shards
             .retain(|shard| taps.list.iter().any(|tap| tap.id == shard.tap));

@@ -34,7 +34,7 @@ pub struct Extent {
     pub range: HashRange,
     /// The metadata of its change log.
     pub log: ChangeLog,
-    /// No later change has a stamp below this. A prepared transaction keeps it behind the log's clock.
+    /// No future change will have a timestamp below this. A prepared transaction holds it behind the change log's clock.
     pub settled_ms: u64,
     /// Entries that no global index has confirmed.
     pub outbox: u64,
@@ -81,7 +81,7 @@ impl Partition {
         })
     }
 
-    /// The first changes of a range that ends within the log; none when its beginning is no longer stored.
+    /// Reads the first page of changes in a range that ends within the log. None if the range's start was already trimmed.
     ///
     /// # Errors
     /// When the store failed.

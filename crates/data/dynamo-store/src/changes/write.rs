@@ -10,7 +10,7 @@ use crate::record;
 use crate::spec::{PartitionId, SourceId};
 use crate::work::Work;
 
-/// Rows that one effect removes: writes wait behind it.
+/// Maximum change log rows that one effect deletes, since client writes wait behind it.
 const SWEPT_MAX: u64 = 2_048;
 
 /// Appends a row to the change log.

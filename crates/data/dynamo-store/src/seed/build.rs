@@ -26,7 +26,8 @@ pub struct Unsorted {
 }
 
 impl Unsorted {
-    /// Begins with no item. `table` is any partition of the table, and `folder` takes temporary files.
+    /// Creates an empty collector of items. `table` is the specification of any of the table's partitions. `folder` holds
+    /// temporary files.
     ///
     /// # Errors
     /// When the folder cannot be written.
@@ -80,7 +81,7 @@ pub struct Seeds {
 }
 
 impl Seeds {
-    /// The seeds of one global index alone.
+    /// Prepares the bulk load of a single GSI from its sorted rows.
     pub(super) fn of_index(folder: PathBuf, index: u16, rows: Sorted, bytes: u64) -> Seeds {
         Seeds {
             folder,
@@ -97,7 +98,7 @@ impl Seeds {
         self.bytes.get(&index).copied().unwrap_or(0)
     }
 
-    /// Takes the next item out, for a table that is filled without seeds.
+    /// Pops the next item, for a table that is filled by ordinary writes instead of a bulk load.
     ///
     /// # Errors
     /// When the disk fails.
@@ -107,7 +108,7 @@ impl Seeds {
             .transpose()
     }
 
-    /// Hands over the seed of the next partition, which is the table's or a global index's.
+    /// Streams the bulk load rows of the next table or GSI partition to `send`.
     ///
     /// # Errors
     /// When the disk or `send` fails.
@@ -139,7 +140,7 @@ impl Seeds {
         send(parts.next).await
     }
 
-    /// Checks that every row went into a seed.
+    /// Checks that every row went into some partition's bulk load.
     ///
     /// # Errors
     /// When partitions were left out, or read in another order.
@@ -237,7 +238,7 @@ impl LocalRows {
                 self.rows.add(row, view.row(record))?;
             }
         }
-        // The sorter keeps the last sum.
+        // Add the item collection's running total each time: of rows with one key, the sorter keeps the last.
         let sum = record::encode(&self.collection.1);
         Ok(self.rows.add(collection, sum)?)
     }
@@ -251,7 +252,7 @@ struct Parts {
 }
 
 impl Parts {
-    /// Returns the part if the row has filled it.
+    /// Appends a row to the current bulk load batch, and returns the batch once it is full.
     fn add(&mut self, (key, value): Row) -> Option<SeedPart> {
         self.totals.rows += 1;
         self.bytes += key.len() + value.len();

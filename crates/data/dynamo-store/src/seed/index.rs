@@ -59,7 +59,7 @@ pub struct UnsortedIndex {
 }
 
 impl UnsortedIndex {
-    /// Begins with no row. `folder` takes temporary files.
+    /// Creates an empty collector of GSI rows. `folder` holds temporary files.
     ///
     /// # Errors
     /// When the folder cannot be written.

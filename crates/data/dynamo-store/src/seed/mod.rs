@@ -19,7 +19,7 @@ use crate::bytes::Bytes;
 pub use build::{Seeds, Unsorted};
 pub use index::{IndexRows, UnsortedIndex};
 
-/// Seeds leave so much of a disk free: a full one would stop all partitions of its node.
+/// Disk space that bulk loads leave free: a full disk would stop all partitions of the node.
 const FREE_BYTES_MIN: u64 = 512 << 20;
 
 /// The next batch of rows in a partition's bulk load.
@@ -40,7 +40,7 @@ impl SeedPart {
 
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 struct Totals {
-    /// Rows of all kinds, by which a missing part is noticed.
+    /// The total number of rows, used to detect a missing batch.
     rows: u64,
     items: u64,
     bytes: u64,

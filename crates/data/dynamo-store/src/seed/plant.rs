@@ -13,7 +13,7 @@ use crate::seed::{SeedPart, Totals, check_space};
 use crate::spec::{PartitionId, PartitionSpec};
 use crate::store::Store;
 
-/// A seed's file is synced this often. The log's syncs queue behind a larger one, and clients with them.
+/// A bulk load fsyncs after this many bytes. A larger fsync would delay those of the Raft log, and so clients' writes.
 const SYNC_EVERY_BYTES: usize = 2 << 20;
 
 /// While clients write, a bulk load sleeps for this multiple of its working time.
@@ -35,7 +35,7 @@ impl Store {
         let partition = self.create_as(id, spec.clone(), Status::Removing)?;
         let planted = partition.inner.plant(parts);
         if planted.is_err() {
-            // The partition keeps others out of its range until its rows are gone.
+            // Delete the rows before unregistering the partition, so that no other partition takes its range meanwhile.
             range_rows::remove_partition(&self.shared, id, &spec)?;
             self.registry.partitions().remove(&id);
         }
@@ -118,13 +118,13 @@ impl Inner {
 }
 
 impl Shared {
-    /// Changes with each write to any partition of the node.
+    /// A value that changes with each write to any partition of the node, used to detect client activity.
     fn last_write(&self) -> Option<u64> {
         fjall::AbstractTree::get_highest_memtable_seqno(&self.rows.raw().tree)
     }
 
-    /// To ingest new files, the database stops all writes of the node while it flushes its memtable and syncs the last file.
-    /// Doing both before leaves little to wait for.
+    /// Flushes and syncs ahead of a file ingestion, to keep its write stall short. While it ingests, the database blocks all
+    /// writes of the node to flush its memtable and sync the last file.
     fn sync_ahead(&self) -> Result<(), StoreError> {
         self.sync_new_files()?;
         Ok(self.rows.raw().rotate_memtable_and_wait()?)

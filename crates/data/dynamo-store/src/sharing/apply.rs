@@ -14,7 +14,7 @@ use crate::record;
 use crate::spec::ItemKey;
 use crate::work::Work;
 
-/// Rows of the queue that one effect removes: writes wait behind it.
+/// Maximum replication queue rows that one effect deletes, since client writes wait behind it.
 const SWEPT_MAX: u64 = 2_048;
 
 impl Work<'_> {
@@ -147,7 +147,8 @@ impl Work<'_> {
         if write.image.is_none() && sharing.peers.is_empty() {
             return self.remove(self.row(Space::Stamps, key));
         }
-        // In strong mode tombstone rows also tell readers of other regions what they may have missed.
+        // In strong mode every write gets a marker row, as deletes do. Readers in other regions find the writes that they may
+        // have missed by these rows.
         if write.image.is_none() || sharing.plan.is_strong {
             self.put_value(self.row(Space::Marks, key), &stamp.time);
         }

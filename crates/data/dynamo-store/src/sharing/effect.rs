@@ -15,7 +15,7 @@ use crate::partition::Partition;
 use crate::spec::ItemKey;
 use crate::write::{WriteAnswer, WriteOp};
 
-/// One effect. Logs hold these: a new kind goes to the end.
+/// An effect of global table replication. Raft logs store these by variant index, so add new variants at the end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ShareEffect {
     /// Sets the replication plan: its revision, and the plan.
@@ -24,7 +24,7 @@ pub enum ShareEffect {
     Settle {
         /// The highest clock that another region has reported.
         clock: Time,
-        /// Every region has every write below this.
+        /// Every region has received every write with a timestamp below this.
         horizon: Time,
     },
     /// A peer has confirmed the replication queue up to a sequence number.
@@ -42,28 +42,31 @@ pub enum ShareEffect {
     Sweep {
         /// The keys of the tombstones.
         marks: Vec<ItemKey>,
-        /// No tombstone below this is left afterwards.
+        /// After this sweep, no tombstone older than this time remains.
         swept: Time,
     },
     /// Versions from a peer; made by `merge`.
     Merge(MemberId, Vec<(Stamp, Lineage, WriteEffect)>),
-    /// No lower ballot than this region's own is accepted from here on. Refused unless it is the highest.
+    /// Paxos promise for one of this region's ballots: lower ballots are rejected from here on. Refused unless the ballot is the
+    /// highest so far.
     Promise(ItemKey, Ballot),
     /// Accepts a peer's Paxos proposal. Refused unless its ballot is the highest, and nothing later than its base was accepted.
     Accept {
-        /// The ballot of the version that it was made from.
+        /// The ballot of the version on which the proposal is based.
         base: Ballot,
         /// The proposed version.
         version: Version,
     },
-    /// An own offer that a peer has accepted becomes the item; made by `choose`. Refused if its promise was outbid.
+    /// Applies this region's proposal after a peer has accepted it; built by `choose`. Refused if a higher ballot was promised
+    /// meanwhile.
     Choose(Lineage, WriteEffect),
-    /// As `Merge`, and each numbered write joins the queue: the third region may not hear its writer (format 4).
+    /// As `Merge`, but also queues each numbered write for forwarding, since the third region may be cut off from the writer
+    /// (format 4).
     Relay(MemberId, Vec<(Stamp, Lineage, WriteEffect)>),
 }
 
 impl ShareEffect {
-    /// A `Relay` in place of a `Merge`.
+    /// Converts a `Merge` into a `Relay`, which also forwards its writes to the other regions.
     #[must_use]
     pub fn relayed(self) -> ShareEffect {
         match self {
@@ -113,7 +116,7 @@ impl Partition {
         ))
     }
 
-    /// The effect that makes a version the item. The latch is held as for `merge`.
+    /// Builds the effect that stores a version chosen by Paxos as the item's value. The latch is held as for `merge`.
     ///
     /// # Errors
     /// When the key belongs elsewhere, or the store failed.
@@ -145,7 +148,8 @@ impl Partition {
         Ok((image, one.answer))
     }
 
-    /// Each region derives its own rows of indexes: it numbers and fills them by itself.
+    /// Builds the local write for a replicated version. Index rows are derived here, because each region numbers and backfills
+    /// its own indexes.
     fn write_of(
         &self,
         now_ms: u64,

@@ -8,7 +8,7 @@ use crate::spec::{HashRange, ItemKey};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
     pub(super) from: ItemKey,
-    /// The first key behind it; none at the table's end.
+    /// The range's exclusive end; none at the table's end.
     pub(super) to: Option<ItemKey>,
 }
 
@@ -47,7 +47,7 @@ impl Span {
         self.from.position()
     }
 
-    /// Its part from a key on.
+    /// The part of this range from `key` on, if any.
     pub(super) fn starting_at(&self, key: ItemKey) -> Option<Span> {
         let from = key.max(self.from.clone());
         self.to.as_ref().is_none_or(|to| from < *to).then(|| Span {

@@ -58,7 +58,7 @@ pub struct Sharing {
     pub clock: Time,
     /// Every region has every write with a stamp below this.
     pub horizon: Time,
-    /// No tombstone below this is left.
+    /// All tombstones older than this time have been purged.
     pub swept: Time,
     /// The oldest row of the queue that is stored.
     pub(super) first: Sequence,
@@ -79,7 +79,7 @@ impl Sharing {
         revision > self.revision && *plan != self.plan
     }
 
-    /// Whether rows may be stored that nobody needs.
+    /// Whether there may be delivered queue entries or obsolete tombstones to purge.
     #[must_use]
     pub fn has_waste(&self) -> bool {
         self.first < self.needed() || self.swept < self.horizon

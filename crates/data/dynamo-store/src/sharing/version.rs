@@ -44,17 +44,18 @@ pub struct Ballot {
 /// How a version came to be in strong mode. Empty in eventual mode.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lineage {
-    /// The ballot that offered it.
+    /// The Paxos ballot that proposed the version.
     pub ballot: Ballot,
-    /// Each member's last write that went into it. A writer sees here whether another region has finished its write.
+    /// The ballot of each region's last write that this version includes. A proposer sees from it whether another region has
+    /// completed its write.
     pub writers: BTreeMap<MemberId, Ballot>,
 }
 
-/// No replica has this name. Its entry among the writers counts the writes, where format 3 passes it on unread.
+/// A reserved member id, whose entry in `writers` holds the item's write counter. Nodes of format 3 pass that entry on unchanged.
 const COUNTER: MemberId = MemberId(0);
 
 impl Lineage {
-    /// How many numbered writes went into it. Writes of format 3 keep the number of their base.
+    /// The number of counted writes that this version includes. Writes by nodes of format 3 keep their base version's number.
     #[must_use]
     pub fn number(&self) -> u64 {
         self.writers.get(&COUNTER).map_or(0, |count| count.round)

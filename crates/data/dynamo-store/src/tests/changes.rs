@@ -91,7 +91,7 @@ fn a_prepared_transaction_holds_the_settled_moment_back_and_keeps_its_stamp() {
         }
         .encode(),
     );
-    // Its leader's clock is behind.
+    // This write comes from a leader whose clock is behind.
     write(&partition, &set("a", 2));
     let stamps: Vec<u64> = changes(&partition)
         .iter()

@@ -113,7 +113,7 @@ fn after_a_crash_at_any_step_the_log_gives_the_same_rows() {
             home.store.flush().unwrap();
         }
         if at % 5 == 4 {
-            // Rows on their way from the journal to tables.
+            // Sometimes flush the memtable too, so that rows are in table files as well as in the journal.
             partition
                 .inner
                 .shared

@@ -61,7 +61,7 @@ fn what_another_epoch_expected_is_of_no_account() {
     let partition = home.base(1);
     let (_lost, expected) = follow(&partition, EPOCH, &add()).unwrap();
     let (effect, newer) = follow(&partition, EPOCH + 1, &add()).unwrap();
-    // The older one ends late and must not take the newer one's image with it.
+    // Dropping the older write's guard late must not unregister the newer write's image.
     drop(expected);
     assert!(partition.expects(&[partition.key(&key("p", 1)).unwrap()]));
     assert_eq!(apply(&partition, &effect), Outcome::Applied);
@@ -83,7 +83,7 @@ fn nothing_follows_over_a_change_of_the_indexes() {
         ttl_attribute: None,
     };
     assert_eq!(apply(&partition, &set.encode()), Outcome::Applied);
-    // The first one will not be applied: a write on top of it would count it all the same.
+    // The index change made the first write stale, so a second write must not be pipelined on top of its result.
     let refused = follow(&partition, EPOCH, &add()).unwrap_err();
     assert!(matches!(refused, WriteError::OnTheirWay), "{refused}");
     assert_eq!(apply(&partition, &stale), Outcome::Stale);

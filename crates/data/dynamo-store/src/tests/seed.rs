@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Some share a key, and some are in no index or in one only.
+/// Test items. Some share a key, and some are in only one index or in none.
 fn items() -> impl Iterator<Item = Item> {
     (0..900).map(|n| {
         let mut one = key(&format!("p{}", n % 37), n % 19);

@@ -20,12 +20,12 @@ use std::time::Duration;
 use nix::errno::Errno;
 
 const SUPERVISORS: &str = "quorate.supervisors";
-/// Ten times an engine's share of the processors: a node that waits for them loses its lease.
+/// The CPU weight of Quorate's own processes, ten times an engine's. A node that is starved of CPU loses its lease.
 const SUPERVISORS_WEIGHT: &str = "1000";
 const CONTROLLERS: [&str; 2] = ["cpu", "memory"];
 /// The programs that start Quorate in its container.
 const INITS: [&str; 3] = ["tini", "docker-init", "podman-init"];
-/// Processes may fork while they are moved.
+/// Maximum passes when moving processes to another cgroup. One is not enough, since they may fork meanwhile.
 const ROUNDS_MAX: usize = 10;
 const EXIT_WAIT: Duration = Duration::from_millis(50);
 const ANCESTORS_MAX: usize = 64;
@@ -69,7 +69,7 @@ pub fn enable_limits() -> Result<(), Unlimited> {
 }
 
 pub(super) fn enable(group: &Path) -> Result<(), Unlimited> {
-    // Only the host's root group lacks this file, and the rule does not apply to it.
+    // Only the root cgroup lacks `cgroup.type`, and it is exempt from the "no internal processes" rule.
     let is_root = !group.join("cgroup.type").exists();
     if !is_root {
         vacate(group)?;
@@ -116,7 +116,7 @@ fn vacate(group: &Path) -> Result<(), Unlimited> {
     for _ in 0..ROUNDS_MAX {
         let (own, others): (Vec<u32>, Vec<u32>) =
             processes(group)?.into_iter().partition(|pid| is_own(*pid));
-        // A process of ours that has just ended looks like a stranger, and is no longer listed.
+        // List the cgroup again: one of our processes that has just exited looks foreign, but is gone from the second listing.
         if processes(group)?.iter().any(|pid| others.contains(pid)) {
             return Err(Unlimited::Shared);
         }

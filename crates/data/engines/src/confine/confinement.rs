@@ -20,7 +20,7 @@ pub(super) const SYSTEM: [&str; 10] = [
     "/var/lib/mecab",
     "/var/lib/ca-certificates",
 ];
-/// The parts of an installation with a prefix of its own. The prefix itself may be somebody's home.
+/// The subfolders of an installation prefix that an engine may read. The prefix itself is not exposed: it may be a user's home.
 const OF_PREFIX: [&str; 8] = [
     "bin", "sbin", "libexec", "scripts", "lib", "lib64", "share", "ssl",
 ];
@@ -123,14 +123,14 @@ fn installation(program: &Path) -> Vec<PathBuf> {
     let parts = prefix
         .into_iter()
         .flat_map(|prefix| OF_PREFIX.map(|part| prefix.join(part)));
-    // Packages that were unpacked into a folder.
+    // For packages unpacked into a folder, expose their whole `usr` tree.
     let unpacked = folder.ancestors().find(|above| above.ends_with("usr"));
     parts
         .chain([unpacked.unwrap_or(folder).to_path_buf()])
         .collect()
 }
 
-/// Adds a path, or else those parts of it that hold nothing hidden.
+/// Adds a path to the allowed list. If it contains hidden paths, adds only the entries around them.
 fn add_around(path: PathBuf, hidden: &[PathBuf], to: &mut Vec<PathBuf>) -> io::Result<()> {
     let Some(target) =
         real(&path).filter(|target| !hidden.iter().any(|one| target.starts_with(one)))

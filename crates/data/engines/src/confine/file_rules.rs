@@ -41,7 +41,7 @@ pub(super) fn try_version() -> u8 {
 /// The rules of a sandbox whose mounts, if it has any, this process has entered.
 pub(super) fn of(sandbox: &Sandbox) -> io::Result<RulesetCreated> {
     let read = AccessFs::from_read(NEWEST);
-    // The node works in an engine's folder too. A link would lead it elsewhere, and a pipe would hold it up.
+    // Engines may not create symlinks or FIFOs: the node also opens files in their folders, and would be redirected or blocked.
     let write = AccessFs::from_all(NEWEST)
         & !make_bitflags!(AccessFs::{MakeSym | MakeFifo | MakeChar | MakeBlock});
     let (readable, scratch): (&[&str], &[&str]) = match sandbox.mechanisms.mounts {

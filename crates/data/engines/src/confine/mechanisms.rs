@@ -52,7 +52,7 @@ impl Mechanisms {
         };
         let mounts = root::enter(&Place::default().view(&[], &[]), None, Some(&sandbox)).is_ok();
         let ipc = mounts && unshare(CloneFlags::CLONE_NEWIPC).is_ok();
-        // A container with a user namespace of its own has few ids.
+        // Try the highest uid of our range: a container with its own user namespace maps only a few uids.
         let last = Uid::from_raw(owners::IDS.end - 1);
         Mechanisms {
             accounts: Uid::effective().is_root()
@@ -80,7 +80,7 @@ impl Mechanisms {
         ]
     }
 
-    /// The things of other resources that an engine can still reach.
+    /// Lists the isolation gaps: what an engine can still reach of other resources under these mechanisms.
     #[must_use]
     pub fn gaps(self) -> Vec<&'static str> {
         let hides_paths = self.accounts || self.mounts;

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use crate::folder::fnv1a;
 
-/// Above the ranges that useradd and systemd hand to users and containers, and below 2³¹.
+/// The uids for per-resource accounts: above the ranges that useradd and systemd assign to users and containers, and below 2³¹.
 pub(crate) const IDS: Range<u32> = 0x7000_0000..0x7F00_0000;
 /// Matches every [`name`].
 pub const NAME_PATTERN: &str = "^quorate-7[0-9a-f]{7}$";
@@ -36,7 +36,7 @@ pub(crate) fn adopt(home: &Path, owner: (u32, u32)) -> io::Result<()> {
         for entry in fs::read_dir(folder)? {
             let entry = entry?;
             match entry.metadata() {
-                // The mount of a process that has died.
+                // Skip a FUSE mount whose process has died.
                 Err(error) if error.kind() == io::ErrorKind::NotConnected => continue,
                 Ok(found) if found.is_dir() && found.dev() != top.dev() => continue,
                 found => waiting.extend(found?.is_dir().then(|| entry.path())),
@@ -44,6 +44,6 @@ pub(crate) fn adopt(home: &Path, owner: (u32, u32)) -> io::Result<()> {
             lchown(entry.path(), Some(owner.0), Some(owner.1))?;
         }
     }
-    // Last, so that a change that was cut short is made again.
+    // Change the top folder's owner last, so that an interrupted run is detected and repeated.
     std::os::unix::fs::chown(home, Some(owner.0), Some(owner.1))
 }

@@ -14,11 +14,11 @@ pub(crate) const DEVICES: [&str; 4] = ["/dev/null", "/dev/zero", "/dev/random", 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Sandbox {
     pub(crate) mechanisms: Mechanisms,
-    /// Whether only its account limits which processes it signals.
+    /// Whether the command may signal processes outside its sandbox, as far as its uid permits.
     pub(crate) signals_outside: bool,
-    /// The folders that it may change.
+    /// The folders that the command may write.
     pub(crate) own: Vec<PathBuf>,
-    /// The node's folders that it may read.
+    /// The node's folders that the command may read.
     pub(crate) shared: Vec<PathBuf>,
     /// The host's programs, libraries and settings. An engine in a root has the root's instead.
     pub(crate) programs: Vec<PathBuf>,

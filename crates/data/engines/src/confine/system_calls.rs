@@ -12,7 +12,7 @@ use seccompiler::{
 use crate::fscrypt::REMOVE_KEY;
 
 const REFUSED: &[i64] = &[
-    // Other processes.
+    // System calls that inspect or control other processes.
     libc::SYS_ptrace,
     libc::SYS_process_vm_readv,
     libc::SYS_process_vm_writev,
@@ -28,7 +28,7 @@ const REFUSED: &[i64] = &[
     libc::SYS_open_tree,
     libc::SYS_move_mount,
     libc::SYS_open_by_handle_at,
-    // The kernel's own facilities.
+    // System calls that expose or administer kernel facilities.
     libc::SYS_bpf,
     libc::SYS_perf_event_open,
     libc::SYS_userfaultfd,
@@ -36,7 +36,7 @@ const REFUSED: &[i64] = &[
     libc::SYS_keyctl,
     libc::SYS_add_key,
     libc::SYS_request_key,
-    // Links and pipes, as in `file_rules`.
+    // System calls that create symlinks and FIFOs, which `file_rules` forbids too.
     libc::SYS_symlinkat,
     libc::SYS_mknodat,
     #[cfg(target_arch = "x86_64")]
@@ -48,7 +48,8 @@ const REFUSED: &[i64] = &[
 /// From this number on, x86-64 offers all calls once more, for x32 programs.
 const X32: u32 = 0x4000_0000;
 
-/// No filter sees the operations of `io_uring`, which can make links. Only Landlock stops those.
+/// Builds the seccomp filters. Without Landlock they also disable `io_uring`, whose operations bypass seccomp and can create
+/// symlinks.
 pub(super) fn filters(has_landlock: bool) -> io::Result<[BpfProgram; 2]> {
     let hidden: &[i64] = if has_landlock {
         &[libc::SYS_clone3]
@@ -75,7 +76,8 @@ fn refused() -> Result<BpfProgram, BackendError> {
             SeccompCmpOp::MaskedEq(new_user),
             new_user,
         ),
-        // The kernel allows these two against every process and key of the same account.
+        // Block `prlimit` on other processes, and the removal of fscrypt keys. The kernel allows both across engines that share
+        // an account.
         (libc::SYS_prlimit64, 0, SeccompCmpOp::Ne, 0),
         (libc::SYS_ioctl, 1, SeccompCmpOp::Eq, u64::from(REMOVE_KEY)),
     ] {
@@ -93,8 +95,8 @@ fn refused() -> Result<BpfProgram, BackendError> {
     .try_into()
 }
 
-/// Hides the calls that would get past the other filter. No filter sees the flags of `clone3`, and C libraries fall back
-/// to `clone`.
+/// Builds a seccomp filter that makes `calls` appear unimplemented, because they would bypass the main filter. Seccomp cannot see
+/// the flags of `clone3`, and C libraries fall back to `clone`.
 fn absent(calls: &[i64]) -> BpfProgram {
     let step = |code: u32, k, jt| sock_filter {
         code: code as u16,

@@ -40,7 +40,7 @@ impl GuardProgram {
         }
     }
 
-    /// This very program with the argument `guard`, also when its file has been replaced meanwhile.
+    /// Starts guards from the running executable with the argument `guard`, even if its file has been replaced since.
     #[must_use]
     pub fn own() -> GuardProgram {
         GuardProgram::new("/proc/self/exe", [OsString::from("guard")])
@@ -102,7 +102,7 @@ impl Signal {
         Signal::User1,
     ];
 
-    /// The name on the pipe.
+    /// The signal's name in commands to the guard process.
     pub(super) fn name(self) -> &'static str {
         match self {
             Signal::Hangup => "HUP",
@@ -145,11 +145,11 @@ pub struct GuardedCommand<'a> {
     pub lock: Option<PathBuf>,
     /// The control group that it joins.
     pub cgroup: Option<PathBuf>,
-    /// The guard kills it at this deadline, unless the lease is renewed.
+    /// The guard kills the command at this deadline, unless the lease is renewed.
     pub lease: Option<Deadline>,
     /// Where the output of the command goes.
     pub output: File,
-    /// The file system that it sees.
+    /// The file system that the command sees.
     pub view: MountView,
 }
 
@@ -210,12 +210,12 @@ pub struct Guarded {
     child: Child,
     /// The pipe for commands to the guard.
     pub(crate) pipe: GuardPipe,
-    /// The engine's first process; `None` when it was not started, which the exit tells more about.
+    /// The PID of the engine's first process. `None` if it did not start; the guard's exit status then says why.
     pub(crate) engine_pid: Option<u32>,
 }
 
 impl Guarded {
-    /// Takes the guard apart: its exit, and the pipe that keeps it alive.
+    /// Splits the handle into a waiter for the guard's exit, and the pipe that keeps the guard alive.
     pub(crate) fn split(self) -> (GuardWait, GuardPipe) {
         (GuardWait(self.child), self.pipe)
     }
@@ -251,7 +251,7 @@ impl GuardWait {
 pub(crate) struct GuardPipe(OwnedFd);
 
 impl GuardPipe {
-    /// Moves the deadline. Never blocks: false when the guard is gone or does not read.
+    /// Sets the lease deadline. Never blocks: false when the guard is gone or does not read.
     pub(crate) fn set_lease(&self, lease: Option<Deadline>) -> bool {
         self.send(Command::Lease(lease.map(Deadline::boottime_ns)))
     }
@@ -266,7 +266,7 @@ impl GuardPipe {
         self.send(Command::Kill)
     }
 
-    /// A line is shorter than `PIPE_BUF`, so it is written whole or not at all.
+    /// Writes one command to the guard's pipe. The write is atomic, since a line is shorter than `PIPE_BUF`.
     fn send(&self, command: Command) -> bool {
         nix::unistd::write(&self.0, command.to_line().as_bytes()).is_ok()
     }

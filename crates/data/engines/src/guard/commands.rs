@@ -19,7 +19,7 @@ pub(super) enum Command {
 }
 
 impl Command {
-    /// The line, with its end.
+    /// Serializes the command as a newline-terminated line.
     pub(super) fn to_line(self) -> String {
         match self {
             Command::Lease(Some(ns)) => format!("lease {ns}\n"),

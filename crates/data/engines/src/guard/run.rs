@@ -129,8 +129,7 @@ enum Verdict {
 
 impl Guard {
     fn start(args: &GuardArgs) -> io::Result<Guard> {
-        // Blocked, not ignored: Ctrl-C in the terminal reaches the node, which stops its engines in
-        // order.
+        // Block these signals instead of ignoring them. Ctrl-C is for the node to handle: it stops its engines in order.
         let mut blocked = SigSet::empty();
         for signal in [
             Unix::SIGTERM,
@@ -150,13 +149,13 @@ impl Guard {
         children.add(Unix::SIGCHLD);
         let signals =
             SignalFd::with_flags(&children, SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK)?;
-        // Fails only for the leader of a process group, which then is one already.
+        // `setsid` fails only if the guard already leads its own process group, which is enough.
         let _ = setsid();
         let _ = prctl::set_name(c"quorate-guard");
         prctl::set_child_subreaper(true)?;
 
         let lock = args.lock.as_deref().map(take_lock).transpose()?;
-        // Opened before the account changes: write permission is checked at opening.
+        // Open the cgroup before dropping privileges: write permission is checked at open time.
         let group = args
             .cgroup
             .as_deref()
@@ -165,7 +164,7 @@ impl Guard {
             .cgroup
             .as_deref()
             .and_then(|dir| open_for_write(&dir.join("cgroup.kill")));
-        // The lock and the control group are open by now: the root does not have them.
+        // Enter the engine's root only after opening the lock file and the cgroup, which are not visible inside it.
         take_view(args)?;
         become_account(args)?;
         let timer = TimerFd::new(
@@ -256,7 +255,7 @@ impl Guard {
             .map(|ns| ns + FROZEN_MAX_NS);
         match kill_ns {
             Some(ns) if has_passed(&ns) => return Some(Verdict::LeaseLapsed),
-            // After every event, because a SIGCONT from elsewhere is one.
+            // Send SIGSTOP again after every event: the event may be that someone else resumed the engine with SIGCONT.
             Some(_) => tree::signal_all(Unix::SIGSTOP),
             None if self.is_frozen => tree::signal_all(Unix::SIGCONT),
             None => {}

@@ -31,13 +31,13 @@ pub(super) fn spawn_engine(args: &GuardArgs, group: Option<OwnedFd>) -> io::Resu
         .filter(|sandbox| !sandbox.mechanisms.mounts)
         .and_then(|sandbox| sandbox.own.first())
     {
-        // It has no `/tmp` of its own, and may not use the host's.
+        // Without a mount namespace the engine has no private `/tmp`, and may not use the host's.
         command.env("TMPDIR", home);
     }
     let mut restriction = sandbox.map(Sandbox::restriction).transpose()?;
     let prepare = move || {
         prctl::set_pdeathsig(Signal::SIGKILL)?;
-        // The guard may have died before the line above: then nobody would send the signal.
+        // If the guard died before the parent-death signal was set, that signal never comes. So check the parent.
         if nix::unistd::getppid() != guard {
             return Err(io::Error::from(io::ErrorKind::BrokenPipe));
         }

@@ -130,7 +130,7 @@ fn children_by_parent() -> HashMap<i32, Vec<i32>> {
     children
 }
 
-/// The fourth field of `/proc/PID/stat`: the second, a name in brackets, may itself hold spaces and
+/// Parses the parent's PID, the fourth field of `/proc/PID/stat`. The second, a name in brackets, may itself hold spaces and
 /// brackets.
 fn parent_of(stat: &[u8]) -> Option<i32> {
     let end = stat.iter().rposition(|byte| *byte == b')')?;

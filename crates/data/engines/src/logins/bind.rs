@@ -123,7 +123,7 @@ mod tests {
 
     use super::*;
 
-    /// As OpenLDAP's client writes it.
+    /// Encodes an LDAP bind request as OpenLDAP's client does.
     fn bind(password: &[u8]) -> Vec<u8> {
         let content = [
             made(INTEGER, &[3]),

@@ -18,7 +18,7 @@ use crate::confine::owners;
 
 /// Timeout for a client's entire connection. Engines send one request and disconnect.
 const CLIENT_WAIT: Duration = Duration::from_secs(10);
-/// Tokens have less than two thousand bytes, with those of the longest session.
+/// Maximum size of a login request. IAM tokens stay below 2,000 bytes, even with the longest session token.
 const QUESTION_BYTES_MAX: usize = 1 << 16;
 /// Maximum concurrent clients; others wait.
 const CLIENTS_MAX: usize = 64;
@@ -28,7 +28,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// An engine's request to check whether `user` may log in to `member` with `token`.
 #[derive(Clone, Copy)]
 pub struct LoginQuestion<'a> {
-    /// As the engine's configuration names the member.
+    /// The database member's name, as written in the engine's configuration.
     pub member: &'a str,
     /// The user's name, as the client gave it.
     pub user: &'a str,
@@ -54,7 +54,7 @@ pub struct LoginDesk {
 }
 
 impl LoginDesk {
-    /// Takes a port of loopback, for engines that run as `account`.
+    /// Binds a loopback port for the login server, which serves engines that run as `account`.
     ///
     /// # Errors
     /// Any OS error.
@@ -145,7 +145,7 @@ fn authorized(authorize: &Authorizer, name: &[u8], password: &[u8]) -> Result<()
         |bytes| std::str::from_utf8(bytes).map_err(|_| String::from("It is not valid text."));
     let name = text(name)?;
     let token = text(password)?;
-    // The engine adds the member last, so what a user's name holds cannot be taken for it.
+    // Split at the last separator: the engine appends the member's name last, so a crafted user name cannot spoof it.
     let asked = name
         .strip_prefix(BEFORE_USER)
         .and_then(|name| name.rsplit_once(BEFORE_MEMBER));

@@ -31,7 +31,7 @@ pub enum TokenLogins {
     Asked {
         /// The login server's address.
         desk: DeskAddress,
-        /// Users who keep passwords though they are members of the role: see `keep_password_users`.
+        /// Users who keep passwords though they are members of the IAM role `rds_iam`: see `keep_password_users`.
         password_users: BTreeSet<String>,
     },
 }

@@ -17,12 +17,12 @@ fn find(table: &str, client: SocketAddrV4, own: SocketAddrV4) -> Option<u32> {
     table.lines().skip(1).find_map(|line| {
         let mut fields = line.split_whitespace().skip(1);
         let is_it = ends.iter().all(|end| fields.next() == Some(end.as_str()));
-        // State, queues, timer and retransmissions stand between.
+        // Skip the columns for state, queues, timer and retransmissions to reach the uid.
         is_it.then(|| fields.nth(4)?.parse().ok()).flatten()
     })
 }
 
-/// An address as the table has it: the bytes of a number in the machine's own order.
+/// Formats an address as `/proc/net/tcp` does: in hexadecimal, with the IP address in native byte order.
 fn told(address: SocketAddrV4) -> String {
     let number = u32::from_ne_bytes(address.ip().octets());
     format!("{number:08X}:{:04X}", address.port())

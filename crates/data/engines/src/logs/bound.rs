@@ -12,7 +12,8 @@ use nix::unistd::{Whence, lseek};
 const KEPT_BYTES: u64 = 64 << 20;
 /// The unit of `st_blocks`.
 const BLOCK_BYTES: u64 = 512;
-/// Holes end at multiples of this, which every file system's block divides: a part of a block would become zeros.
+/// Alignment of holes punched into a log. It is a multiple of every file system's block size, since a partial block would only be
+/// zeroed.
 const HOLE_STEP: u64 = 64 << 10;
 
 /// Cuts off the beginning of a log that has grown too large.
@@ -36,17 +37,17 @@ pub(super) fn cut(log: &File, to: u64) -> io::Result<()> {
     }
     let hole = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
     match fallocate(log, hole, 0, offset(to)?) {
-        // A file system without holes: the log begins anew, as its engine appends wherever the end is.
+        // The file system cannot punch holes, so truncate the log. That is safe, because the engine writes in append mode.
         Err(Errno::EOPNOTSUPP | Errno::ENOSYS) => log.set_len(0),
         done => Ok(done?),
     }
 }
 
-/// Where the text begins that is still there.
+/// The offset of the log's first remaining byte, after the hole that trimming punched.
 pub(super) fn first(log: &File) -> io::Result<u64> {
     match lseek(log, 0, Whence::SeekData) {
         Ok(at) => u64::try_from(at).map_err(io::Error::other),
-        // Nothing is in it.
+        // The file has no data.
         Err(Errno::ENXIO) => Ok(log.metadata()?.size()),
         Err(e) => Err(e.into()),
     }

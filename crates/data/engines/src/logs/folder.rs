@@ -14,9 +14,9 @@ use super::log::OpenLog;
 use crate::account::EngineAccount;
 use crate::error::EngineError;
 
-/// The folder within a member's.
+/// The name of the log folder inside a member's folder.
 const FOLDER: &str = "log";
-/// Where the hours of PostgreSQL's log begin.
+/// The index file with the offset at which each hour of PostgreSQL's log begins.
 const HOURS: &str = "hours";
 const HOURS_BYTES_MAX: u64 = 64 << 10;
 
@@ -40,7 +40,7 @@ pub enum EngineLog {
 }
 
 impl EngineLog {
-    /// Those of SQL engines. No member has each of them.
+    /// The logs of all SQL engines. A given server has only some of them.
     pub const ALL: [EngineLog; 5] = [
         EngineLog::Postgres,
         EngineLog::Mariadb,
@@ -60,7 +60,7 @@ impl EngineLog {
         }
     }
 
-    /// Where it lies in the folder of a member.
+    /// The log's path inside a member's folder.
     #[must_use]
     pub fn below(self, member: &Path) -> PathBuf {
         member.join(FOLDER).join(self.file_name())
@@ -108,7 +108,7 @@ impl LogFolder {
     /// [`EngineError::Io`]: the logs that come later were not processed.
     pub fn keep(&self, account: &EngineAccount, now_ms: u64) -> Result<(), EngineError> {
         for log in EngineLog::ALL {
-            // The plugin bounds its log itself.
+            // The audit plugin limits the size of its log itself.
             if log == EngineLog::Audit {
                 continue;
             }
@@ -150,8 +150,8 @@ impl LogFolder {
         Ok(Hours::parse(&String::from_utf8_lossy(&text)))
     }
 
-    /// The members' files belong to the engine account, so no symlink or FIFO there may redirect or block the node. The members'
-    /// folder itself may be a link to another disk.
+    /// Opens a log file safely. The members' files belong to the engine account, so no symlink or FIFO there may redirect or
+    /// block the node. The members' folder itself may be a link to another disk.
     fn open_file(&self, name: &str, access: OFlag) -> io::Result<Option<File>> {
         let through = OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
         let folder = through | OFlag::O_DIRECTORY;

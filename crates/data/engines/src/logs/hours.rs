@@ -17,7 +17,7 @@ struct Hour {
     /// Hours since the Unix epoch.
     hour: u64,
     from: u64,
-    /// When the text before it was last added to.
+    /// The time of the last write to the log before this hour began.
     before_ms: u64,
 }
 
@@ -26,7 +26,7 @@ struct Hour {
 pub(super) struct Hours(Vec<Hour>);
 
 impl Hours {
-    /// Reads what [`Hours::to_text`] wrote. Text of another kind has no hours: the log is then one piece.
+    /// Parses the output of [`Hours::to_text`]. Invalid text gives an empty index, and the log is then not split by hour.
     pub(super) fn parse(text: &str) -> Hours {
         let hour = |line: &str| {
             let mut numbers = line.split(' ').map(str::parse);
@@ -60,7 +60,7 @@ impl Hours {
 
     fn turn(&mut self, now: u64, size: u64, written_ms: u64) {
         if self.0.last().is_some_and(|last| last.from > size) {
-            // The log was begun anew.
+            // The log was truncated or recreated, so the index of hours is stale.
             self.0.clear();
         }
         let next = |from, before_ms| Hour {

@@ -47,7 +47,7 @@ impl OpenLog {
         let first = first(&file)?;
         for stretch in &mut stretches {
             if stretch.from < first {
-                // The hole has left a part of a line.
+                // Trimming may have cut a line in two, so start at the next complete line.
                 stretch.from = portion::next_line(&file, first, stretch.to)?;
             }
         }
@@ -65,7 +65,7 @@ impl OpenLog {
         &self.stretches
     }
 
-    /// Tells this file from others of its host: positions count in it alone.
+    /// Identifies the log file on its host. Offsets are valid only within the same file.
     #[must_use]
     pub fn identity(&self) -> u64 {
         self.found.ino()

@@ -47,7 +47,7 @@ pub(super) fn last(log: &File, from: u64, to: u64, lines_max: usize) -> io::Resu
     let start = match starts.nth(lines_max.saturating_sub(1)) {
         Some(start) => start,
         None if begin == from => 0,
-        // The first one is only the end of a line; unless there is nothing else.
+        // The read began mid-line: drop that partial line, unless it is all that was read.
         None => memchr::memchr(b'\n', body).map_or(0, |at| at + 1),
     };
     Ok(Portion {
@@ -57,7 +57,7 @@ pub(super) fn last(log: &File, from: u64, to: u64, lines_max: usize) -> io::Resu
     })
 }
 
-/// Where the next line begins after `at`; `at` itself where none does for long.
+/// The offset of the next line after `at`, or `at` itself if no line break is near.
 pub(super) fn next_line(log: &File, at: u64, to: u64) -> io::Result<u64> {
     let bytes = read(log, at, to)?;
     let end = memchr::memchr(b'\n', &bytes);

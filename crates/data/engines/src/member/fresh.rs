@@ -44,15 +44,15 @@ impl MemberPaths {
     pub fn discard_fresh(&self) -> Result<(), EngineError> {
         let fresh = self.fresh();
         let failed = || EngineError::io(format!("remove {}", fresh.display()));
-        // Without its marker a copy is never taken for one that is to replace the other.
+        // Remove the marker first, so that a half-deleted copy is never mistaken for a complete replacement.
         if fresh.exists() {
             durable::remove(&fresh.join("member.json")).map_err(failed())?;
         }
         durable::remove_tree(&fresh).map_err(failed())
     }
 
-    /// Puts a fresh copy that is marked in the place of the present one, and its marker with it. False when there is none.
-    /// No server may run on either.
+    /// Replaces the current data and marker with the fresh copy's, if that copy is marked complete. False if there is none. No
+    /// server may run on either.
     ///
     /// # Errors
     /// [`EngineError::Io`], [`EngineError::Unexpected`]: do it again.
@@ -64,7 +64,7 @@ impl MemberPaths {
         let failed = || EngineError::io(format!("replace {}", self.data().display()));
         let data = self.data();
         let condemned = self.condemned();
-        // Missing: it was moved already, and what followed was cut short.
+        // If the fresh data is missing, an interrupted earlier attempt has already moved it into place.
         if fresh.data_state() == DataState::Whole {
             durable::remove_tree(&condemned).map_err(failed())?;
             match fs::rename(&data, &condemned) {
@@ -128,8 +128,8 @@ impl MemberPaths {
         self.discard_image()
     }
 
-    /// The present copy stays until the other one is complete, so both must fit. A disk that runs full would stop the server that
-    /// runs on the present one.
+    /// Checks that the disk has space for a second copy of the data. The current copy stays until the new one is complete, and a
+    /// full disk would stop its server.
     pub(super) fn require_space(&self) -> Result<(), EngineError> {
         let data = self.data();
         let needed = bytes_below(&data) + RESERVE_BYTES;

@@ -23,11 +23,11 @@ const VERSION: u32 = 1;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MemberRole {
-    /// It took writes.
+    /// The member accepted writes.
     Primary,
-    /// It followed, to be promoted.
+    /// The member replicated as a failover target.
     Standby,
-    /// It followed, to serve reads.
+    /// The member replicated to serve reads.
     Replica,
 }
 
@@ -38,7 +38,7 @@ pub struct MemberMarker {
     pub resource: String,
     /// Distinguishes this resource from a deleted one with the same name.
     pub incarnation: String,
-    /// The epoch that it last ran in.
+    /// The epoch that the member last ran in.
     pub epoch: Epoch,
     /// The member's last role.
     pub role: MemberRole,

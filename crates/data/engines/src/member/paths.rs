@@ -116,7 +116,7 @@ impl MemberPaths {
         self.root().join("data.rewinding")
     }
 
-    /// The folder of the copy that grows beside the present one.
+    /// The folder in which a replacement copy of the data is built, beside the current one.
     pub(super) fn fresh(&self) -> PathBuf {
         self.root().join("fresh")
     }
@@ -136,7 +136,7 @@ impl MemberPaths {
         self.root().join("data.removing")
     }
 
-    /// The marker that tells what the folder is.
+    /// The path of the marker file, which records the folder's resource, incarnation and last role.
     #[must_use]
     pub fn marker(&self) -> PathBuf {
         self.root().join("member.json")
@@ -172,7 +172,7 @@ impl MemberPaths {
         self.folder.tls("client")
     }
 
-    /// A name that is this folder's own on this machine: of its control group, for example.
+    /// A name unique to this folder on this machine, used for its cgroup among others.
     #[must_use]
     pub fn short_name(&self) -> String {
         self.folder.short_name()

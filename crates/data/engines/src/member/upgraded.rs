@@ -5,8 +5,8 @@
 //!   ROOT/upgrade/member.json    there once the copy is whole; its incarnation is one that the catalog does not know yet
 //! ```
 //!
-//! The catalog says which copy counts: from the transaction on that gives the member that incarnation it is this one, before that
-//! the present one. So a crash at any time leaves the one or the other.
+//! The catalog decides which copy is valid: the upgraded one once a transaction gives the member the new incarnation, and the
+//! current one before. So a crash at any time leaves one valid copy.
 
 use std::fs;
 
@@ -44,7 +44,7 @@ impl MemberPaths {
         if !self.has_upgrade() {
             return Ok(());
         }
-        // Without its marker it is never taken for one that is whole.
+        // Remove the marker first, so that a half-deleted copy is never mistaken for a complete one.
         durable::remove(&self.upgrade().join("member.json")).map_err(failed())?;
         durable::remove_tree(&self.upgrade()).map_err(failed())
     }
@@ -109,7 +109,7 @@ mod tests {
         assert!(!paths.take_fresh(&account).unwrap());
         assert_eq!(version(), "15");
 
-        // Cut short after the first step.
+        // Simulate a crash after the replacement's first rename.
         fs::rename(paths.upgrade(), paths.fresh()).unwrap();
         assert!(paths.take_fresh(&account).unwrap());
         assert_eq!(version(), "17");

@@ -12,8 +12,9 @@ use super::rules::{Vocabulary, rules_for};
 use super::{AGENT_ACCOUNT, REPLICA_ACCOUNT, SENTINEL_ACCOUNT};
 use crate::discover_cache::{RedisFlavour, RedisInstall, numbers};
 
-/// Commands that ElastiCache keeps from clients, as they would change configuration, replication or accounts behind the
-/// service's back ("Restricted commands" in AWS's user guide). The last word on each user and on each of its selectors.
+/// Commands that ElastiCache keeps from clients, as they would change configuration, replication or accounts behind the service's
+/// back ("Restricted commands" in AWS's user guide). These rules come last for each user and each selector, so they override all
+/// others.
 const RESTRICTED: &str = "-acl|deluser -acl|load -acl|save -acl|setuser -bgrewriteaof -bgsave -config -debug -failover \
     -migrate -module -psync -replconf -replicaof -save -shutdown -slaveof -sync -cluster|addslots \
     -cluster|addslotsrange -cluster|bumpepoch -cluster|delslots -cluster|delslotsrange -cluster|failover \
@@ -38,7 +39,7 @@ const RESTRICTED_SINCE: [(RedisFlavour, [u32; 2], &str); 2] = [
 const SENTINEL_PERMISSIONS: &str = "allchannels +multi +slaveof +replicaof +ping +exec +subscribe +config|rewrite +role \
     +info +client|setname +client|kill +script|kill";
 
-/// A user of clients.
+/// An ACL user that clients log in as.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientUser {
     /// The name that AUTH takes.
@@ -54,7 +55,7 @@ pub struct ClientUser {
 /// The accounts that may log in. `default` is off unless it is among the users.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Accounts {
-    /// The inner accounts' password.
+    /// The password of the internal accounts: agents, replicas and Sentinels.
     pub inner_password: String,
     /// The clients' users.
     pub users: Vec<ClientUser>,
@@ -63,7 +64,7 @@ pub struct Accounts {
 }
 
 impl Accounts {
-    /// The ACL file of such a server. `has_json`: it runs with a JSON module.
+    /// Renders the ACL file for this server version. `has_json`: the server runs with a JSON module.
     #[must_use]
     pub(crate) fn file(&self, install: &RedisInstall, has_json: bool) -> String {
         let server = Vocabulary { install, has_json };
@@ -102,7 +103,7 @@ impl Accounts {
     }
 }
 
-/// The ACL rules that take permissions from the clients of such a server.
+/// The ACL rules that deny restricted commands to clients, for this server version.
 fn restricted(install: &RedisInstall) -> String {
     let mut all = RESTRICTED.to_owned();
     for (flavour, since, commands) in RESTRICTED_SINCE {

@@ -141,7 +141,7 @@ impl RedisClient {
         asked.map_err(EngineError::redis(doing))
     }
 
-    /// Sends commands at once and reads all answers; the error of one is the error of all.
+    /// Pipelines commands and reads all replies. Fails if any command fails.
     ///
     /// # Errors
     /// As [`RedisClient::ask`].
@@ -225,7 +225,7 @@ impl RedisClient {
             Err(e) if e.kind() == ErrorKind::Server(ServerErrorKind::BusyLoading) => {
                 Err(Unready::Loading)
             }
-            // A replica that may not serve old data still answers.
+            // A replica that refuses to serve stale data still counts as ready.
             Err(e) if e.kind() == ErrorKind::Server(ServerErrorKind::MasterDown) => Ok(()),
             Err(e) if e.kind() == ErrorKind::AuthenticationFailed => Err(Unready::Refused(e)),
             Err(e) => Err(Unready::Silent(e)),
@@ -247,7 +247,7 @@ impl RedisClient {
         Ok(ServerInfo::parse(&text))
     }
 
-    /// Whether the server is a primary. Unlike INFO, this question passes the gate of a durable cache.
+    /// Whether the server is a primary. Unlike INFO, this command waits at a durable cache's durability gate.
     ///
     /// # Errors
     /// [`EngineError::Redis`].
@@ -256,7 +256,7 @@ impl RedisClient {
         Ok(role.first() == Some(&redis::Value::BulkString(b"master".to_vec())))
     }
 
-    /// Has the server follow `primary`, or lead.
+    /// Makes the server a replica of `primary`, or a primary if that is `None`.
     ///
     /// # Errors
     /// [`EngineError::Redis`].
@@ -271,8 +271,8 @@ impl RedisClient {
         }
     }
 
-    /// Has a primary hand over to one of its replicas once that has everything; writes wait meanwhile. Returns when it
-    /// has begun: INFO says how it ends.
+    /// Starts a planned failover to the replica `to`. The primary pauses writes until the replica has caught up. Returns at once:
+    /// INFO reports the outcome.
     ///
     /// # Errors
     /// [`EngineError::Redis`].
@@ -284,7 +284,7 @@ impl RedisClient {
             .await
     }
 
-    /// Has a primary end a hand-over that is under way, and lead on.
+    /// Aborts a planned failover in progress, so that the server stays primary.
     ///
     /// # Errors
     /// [`EngineError::Redis`], also when none is under way.
@@ -378,7 +378,7 @@ fn late() -> RedisError {
 pub(crate) enum Unready {
     /// It loads its data.
     Loading,
-    /// It does not know the account, or not its password.
+    /// The server rejects the account or its password.
     Refused(RedisError),
     /// It does not answer.
     Silent(RedisError),

@@ -50,9 +50,9 @@ pub struct ClusterNode {
     pub failed: bool,
     /// For a replica, its primary.
     pub follows: Option<ClusterNodeId>,
-    /// The epoch at which it came to its slots; its primary's, of a replica.
+    /// The config epoch at which the node got its slots. A replica reports its primary's.
     pub config_epoch: u64,
-    /// Whether the bus to it is up.
+    /// Whether the cluster bus link to the node is up.
     pub linked: bool,
     /// Its slots: first and last of each range, both included.
     pub slots: Vec<(u16, u16)>,

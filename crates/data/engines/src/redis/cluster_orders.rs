@@ -93,7 +93,7 @@ impl RedisClient {
         self.ask(&["CLUSTER", "SET-CONFIG-EPOCH", &epoch]).await
     }
 
-    /// Begins to meet another server.
+    /// Starts the cluster handshake with another server (`CLUSTER MEET`).
     ///
     /// # Errors
     /// [`EngineError::Redis`].
@@ -104,7 +104,7 @@ impl RedisClient {
         self.ask(&["CLUSTER", "MEET", &ip, &port, &bus]).await
     }
 
-    /// Forgets another server, for a minute whatever the others say of it.
+    /// Removes a node from this server's view of the cluster (`CLUSTER FORGET`). Gossip cannot add it back for a minute.
     ///
     /// # Errors
     /// [`EngineError::Redis`].
@@ -195,7 +195,7 @@ impl RedisClient {
         }
         let libraries: Vec<u8> = self.ask(&["FUNCTION", "DUMP"]).await?;
         let mut command = redis::cmd("FUNCTION");
-        // Another shard may be doing the same.
+        // Use REPLACE, since another shard may be copying its functions to the same server.
         command.arg("RESTORE").arg(libraries).arg("REPLACE");
         with.ask_within(&command, "FUNCTION RESTORE", MIGRATE_MAX)
             .await

@@ -9,7 +9,7 @@ use super::paths::RedisPaths;
 use crate::error::EngineError;
 use crate::folder::TlsFiles;
 
-/// Save after so many seconds when at least so many keys changed: what a lone server that crashes comes back with.
+/// RDB save points, as pairs of seconds and changed keys. They bound the data that a server without replicas loses in a crash.
 const SAVE_POINTS: &[&str] = &["3600", "1", "300", "100", "60", "10000"];
 
 /// The name of CONFIG when it is hidden from clients. They may not run it under this name either.
@@ -51,14 +51,14 @@ pub struct RedisConfig {
     pub inner_password: String,
     /// Settings with their values (words), of parameter groups and of the node type; a name may come more than once.
     pub parameters: Vec<(String, String)>,
-    /// The choices that most servers do without.
+    /// Optional features: a proxy in front, an append-only file, a module.
     pub extras: RedisExtras,
 }
 
 /// How a server differs from a plain cache.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RedisExtras {
-    /// Whether a front listens in its place. The server itself then has only its Unix socket.
+    /// Whether our proxy (the front) listens on the server's port. The server itself then has only its Unix socket.
     pub is_fronted: bool,
     /// When it syncs its append-only file, if it is to keep one.
     pub log_sync: Option<LogSync>,
@@ -105,7 +105,8 @@ impl RedisConfig {
                 tls_lines(&paths.tls(), &mut line)?;
             }
         }
-        // The source of a connection between loopback addresses is not where the other side listens.
+        // Announce the listen address explicitly: on loopback, a replica's source address differs from the one that it listens
+        // on.
         line("replica-announce-ip", &[&self.listen.ip().to_string()])?;
         line("replica-announce-port", &[&port])?;
         line("unixsocket", &[&paths.socket().to_string_lossy()])?;
@@ -130,7 +131,7 @@ impl RedisConfig {
             let words: Vec<&str> = value.split_whitespace().collect();
             line(name, if words.is_empty() { &[""] } else { &words })?;
         }
-        // After the parameters, whose fixed values say that no append-only file is kept.
+        // These lines must follow the parameters, to override the fixed values that disable the append-only file.
         self.extra_lines(paths, &mut line)?;
         if let Some(primary) = self.primary {
             line(
@@ -146,13 +147,14 @@ impl RedisConfig {
         paths: &RedisPaths,
         line: &mut impl FnMut(&str, &[&str]) -> Result<(), EngineError>,
     ) -> Result<(), EngineError> {
-        // Told to keep a log that it does not have yet, a server would ignore its last save and start empty.
+        // Enable the append-only file at startup only if one exists. Otherwise the server would ignore its RDB file and start
+        // empty.
         if paths.has_log() {
             line("appendonly", &["yes"])?;
         }
         if self.extras.log_sync == Some(LogSync::Always) {
             line("appendfsync", &["always"])?;
-            // The front's gate needs it. Clients' accounts may not run it.
+            // The proxy's durability gate needs `DEBUG`. Clients' accounts may not run it.
             line("enable-debug-command", &["local"])?;
         }
         if self.extras.log_sync.is_some() {
@@ -174,7 +176,7 @@ impl RedisConfig {
         line("cluster-config-file", &["nodes.conf"])?;
         let timeout_ms = CLUSTER_NODE_TIMEOUT_MS.to_string();
         line("cluster-node-timeout", &[&timeout_ms])?;
-        // The record says which shard a member is of, also when its shard has no slots.
+        // Replicas must not migrate by themselves: the catalog assigns each member to a shard, even to a shard without slots.
         line("cluster-allow-replica-migration", &["no"])?;
         let ip = self.listen.ip().to_string();
         let port = self.listen.port().to_string();
@@ -182,7 +184,8 @@ impl RedisConfig {
         line("cluster-port", &[&bus_port])?;
         line("cluster-announce-ip", &[&ip])?;
         line("cluster-announce-bus-port", &[&bus_port])?;
-        // Also with TLS: from 7.2 on, a client without TLS is told this port, and so is the agent on its Unix socket.
+        // Announce this port even with TLS: from 7.2 on it is reported to non-TLS clients, which include the agent on its Unix
+        // socket.
         line("cluster-announce-port", &[&port])?;
         match self.tls {
             RedisTls::Off => Ok(()),
@@ -191,7 +194,7 @@ impl RedisConfig {
     }
 }
 
-/// `own`: the bus wants a client's certificate of whoever connects, whatever clients show.
+/// Writes the TLS settings for cluster mode. `own` is this server's client certificate, which the cluster bus always requires.
 pub(super) fn cluster_tls_lines(
     own: &TlsFiles,
     port: &str,

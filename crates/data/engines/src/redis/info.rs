@@ -8,7 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 pub struct ServerInfo {
     /// An id that changes with each server start.
     pub run_id: String,
-    /// It loads its data: nothing else is asked of it yet.
+    /// Whether the server is still loading its data.
     pub loading: bool,
     /// Of a replica: its primary and the link to it.
     pub replica: Option<ReplicaInfo>,
@@ -22,9 +22,9 @@ pub struct ServerInfo {
     pub saving: bool,
     /// Whether the last background save worked.
     pub save_ok: bool,
-    /// Whether its append-only file is sure to be whole: not while one is written anew.
+    /// Whether the server has a complete append-only file. False while the file is being rewritten.
     pub is_logging: bool,
-    /// The replicas that have their copy and get its writes.
+    /// The replicas that have finished their initial sync and receive the replication stream.
     pub followers: Vec<Follower>,
     /// Full resyncs that the server has begun to serve since it started.
     pub full_copies: u64,
@@ -60,7 +60,8 @@ pub struct ReplicaInfo {
     pub linked: bool,
     /// Whether a full resync is in progress.
     pub copying: bool,
-    /// Whether it has had a link since it started or last led. If not, it may have lost writes that it had confirmed.
+    /// Whether the replica has been connected to a primary since it started or was demoted. If not, it may have lost writes that
+    /// it had acknowledged.
     pub was_linked: bool,
 }
 

@@ -13,7 +13,8 @@ use crate::redis::ClusterNode;
 pub struct ClusterLead {
     /// The server's config epoch.
     pub epoch: u64,
-    /// A primary without slots may be a replica whose file did not outlive a power cut.
+    /// Whether the server owns slots. A primary without any may really be a replica whose `nodes.conf` update was lost in a power
+    /// cut.
     pub has_slots: bool,
 }
 
@@ -27,8 +28,8 @@ pub(crate) fn leads(file: &str) -> Option<ClusterLead> {
     })
 }
 
-/// The file with which the server comes up as a replica of the one at `primary`, which got its slots, if it had any, at `epoch`.
-/// None when it does not know that one.
+/// Rewrites `nodes.conf` so that the server starts as a replica of `primary`, which took over its slots at `epoch`. None if the
+/// file does not list `primary`.
 pub(crate) fn with_successor(file: &str, primary: SocketAddr, epoch: u64) -> Option<String> {
     let is_successor =
         |line: &&str| ClusterNode::parse(line).is_some_and(|n| n.address == Some(primary));

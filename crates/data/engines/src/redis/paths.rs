@@ -80,8 +80,8 @@ impl RedisPaths {
         Ok(nodes_file::leads(&self.read_nodes()?))
     }
 
-    /// Has the server of a cluster come up as a replica of the one that replaced it at `epoch`. False when it does not know
-    /// that one. It may not run.
+    /// Makes a stopped cluster server start as a replica of the node that replaced it at `epoch`. False if its `nodes.conf` does
+    /// not list that node.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -207,7 +207,8 @@ impl RedisPaths {
     }
 }
 
-/// A server that is killed while it saves leaves a file as large as its data, each time under another name. No server reads it.
+/// Deletes the temporary files of interrupted saves. Each is as large as the data and has a new name, and no server ever reads
+/// it.
 fn remove_unfinished_saves(data: &Path) -> io::Result<()> {
     let entries = match fs::read_dir(data) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),

@@ -52,11 +52,11 @@ pub const JSON_COMMANDS: &[&str] = &[
     "json.objkeys", "json.objlen", "json.resp", "json.set", "json.strappend", "json.strlen", "json.toggle", "json.type",
 ];
 
-/// The names that one server knows.
+/// The ACL commands and categories that one server version knows.
 #[derive(Clone, Copy)]
 pub(super) struct Vocabulary<'a> {
     pub(super) install: &'a RedisInstall,
-    /// Whether it was started with a JSON module. One that was installed since does not count.
+    /// Whether the server was started with a JSON module. One that was installed since does not count.
     pub(super) has_json: bool,
 }
 
@@ -95,9 +95,9 @@ pub(super) fn rules_for(server: Vocabulary<'_>, access: &str, restricted: &str) 
         };
         let last = word.strip_suffix(')');
         match last.unwrap_or(word) {
-            // Only a user has this flag.
+            // Drop the payload sanitization flags, which are valid on a user but not inside a selector.
             rule if rule.ends_with("sanitize-payload") && rule.starts_with('s') => {}
-            // The server would take the pattern's bracket for the selector's end.
+            // Escape a pattern's trailing `)`, which the server would read as the end of the selector.
             rule if rule.ends_with(')') => {
                 open.add(server, &format!("{}[)]", &rule[..rule.len() - 1]))
             }
@@ -120,7 +120,8 @@ struct Scope {
 }
 
 impl Scope {
-    /// A server refuses a pattern behind one that matches everything.
+    /// Adds an ACL rule, unless it concerns passwords or the server would refuse it, such as a pattern after one that matches
+    /// everything.
     fn add(&mut self, server: Vocabulary<'_>, rule: &str) {
         match rule.to_lowercase().as_str() {
             "" | "nopass" | "resetpass" | "reset" => return,
@@ -140,7 +141,7 @@ impl Scope {
                 if server.lacks(name) {
                     return;
                 }
-                // Before version 8 the module has no category of its own.
+                // Before version 8 the JSON module has no ACL category of its own.
                 if name == "@json" && !server.is_at_least([8, 0]) {
                     let each = JSON_COMMANDS.iter().map(|name| format!("{sign}{name}"));
                     return self.rules.extend(each);

@@ -134,7 +134,7 @@ impl RunningRedis {
         wait_ready(&self.process, &self.client, within).await
     }
 
-    /// Writes the accounts anew and has the server read them.
+    /// Rewrites the ACL file, and makes the server reload it.
     ///
     /// # Errors
     /// [`EngineError::Io`]; [`EngineError::Redis`] when the server refuses them: the older ones then stand.
@@ -165,7 +165,7 @@ impl RunningRedis {
     }
 }
 
-/// A server that refuses its configuration file says which line, and why in the next one.
+/// Turns an early exit into a parameter error, if the server's log names a configuration line that it refused.
 fn refused_setting(error: EngineError) -> EngineError {
     let EngineError::ExitedEarly { log_tail, .. } = &error else {
         return error;

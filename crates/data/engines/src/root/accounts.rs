@@ -32,7 +32,7 @@ pub(super) fn write(image: &Path, folder: &Path, ids: &[(u32, u32)]) -> io::Resu
         groups.push(format!("{group}:x:{gid}:"));
     }
     for (name, own) in [("passwd", users), ("group", groups)] {
-        // An image may come without: then ours are all.
+        // An image may lack the file. The host's entries are then the only ones.
         let theirs = fs::read_to_string(image.join("etc").join(name)).unwrap_or_default();
         let file = folder.join(name);
         fs::write(&file, merge(&own, &theirs))?;

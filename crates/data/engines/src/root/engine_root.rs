@@ -46,7 +46,7 @@ impl EngineRoot {
         &self.folder
     }
 
-    /// Whether a path inside leads to a file. Links are followed as they are inside, and never out of the root.
+    /// Whether a path inside the engine root is a file. Symlinks resolve within the root, and never escape it.
     pub(crate) fn is_file(&self, inside: &Path) -> bool {
         let poll = || {
             let Some(file) = self.find(inside, OFlags::PATH)? else {
@@ -57,7 +57,7 @@ impl EngineRoot {
         self.told(inside, poll())
     }
 
-    /// The names in a folder inside, in their order; none when there is no such folder.
+    /// The sorted names in a folder of the engine root; empty if the folder is missing.
     pub fn names(&self, inside: &Path) -> Vec<OsString> {
         let poll = || {
             let Some(folder) = self.find(inside, OFlags::RDONLY | OFlags::DIRECTORY)? else {
@@ -85,14 +85,14 @@ impl EngineRoot {
         })
     }
 
-    /// The bytes of a file inside.
+    /// Reads a file inside the engine root.
     pub(crate) fn read(&self, inside: &Path) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::new();
         File::from(self.open(inside, OFlags::RDONLY)?).read_to_end(&mut bytes)?;
         Ok(bytes)
     }
 
-    /// Opens what a path inside leads to, if there is something.
+    /// Opens a path inside the engine root. None if it does not exist.
     fn find(&self, inside: &Path, flags: OFlags) -> io::Result<Option<OwnedFd>> {
         match self.open(inside, flags) {
             Ok(found) => Ok(Some(found)),
@@ -110,7 +110,7 @@ impl EngineRoot {
         loop {
             tries += 1;
             match openat2(&root, inside, flags, Mode::empty(), ResolveFlags::IN_ROOT) {
-                // Something else was mounted or renamed meanwhile, and the kernel is not sure of the way (openat2(2)).
+                // Retry: a concurrent mount or rename kept the kernel from resolving the path safely (openat2(2)).
                 Err(Errno::AGAIN) if tries < OPEN_TRIES => {}
                 opened => return Ok(opened?),
             }
@@ -128,7 +128,7 @@ impl EngineRoot {
         }
     }
 
-    /// Where a path inside leads to, as a path inside without links.
+    /// Canonicalizes a path within the engine root.
     pub(crate) fn resolve(&self, inside: &Path) -> io::Result<PathBuf> {
         let found = self.open(inside, OFlags::PATH)?;
         let found = fs::read_link(format!("/proc/self/fd/{}", found.as_raw_fd()))?;
@@ -182,8 +182,8 @@ impl EngineRoot {
         )))
     }
 
-    /// Checks that the C library inside sorts text as others do. musl's takes each locale and sorts by byte in all: the
-    /// indexes of such data would be wrong wherever else it is copied to.
+    /// Rejects an engine root with musl. That C library accepts any locale but sorts by byte, so the data's indexes would be
+    /// wrong on any other installation.
     ///
     /// # Errors
     /// [`EngineError::Root`].

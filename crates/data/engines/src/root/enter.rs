@@ -18,13 +18,13 @@ use crate::confine::Sandbox;
 
 /// Host paths that are visible in every root.
 const ALWAYS: [&str; 2] = ["/proc", "/sys"];
-/// A program without a sandbox shares these with the host too.
+/// Further host paths that a program sees if it runs without a sandbox.
 const SCRATCH: [&str; 2] = ["/dev", "/tmp"];
 /// The mount tree of a host-installed engine is built over this folder: every host has it, and no engine needs it.
 const BASE_ON_HOST: &str = "/dev/pts";
 /// The files that name resolution needs.
 const NAMES: [&str; 2] = ["/etc/hosts", "/etc/resolv.conf"];
-/// Files that are made for the tree lie in this folder of it.
+/// The folder of the mount tree that holds generated files.
 const MADE: &str = ".quorate";
 /// Mount options of the tmpfs, which holds only folders, links and short files.
 const TREE: &str = "mode=755,size=4m";
@@ -41,14 +41,14 @@ pub struct MountView {
     pub(crate) shown: Vec<PathBuf>,
     /// The host's programs that it runs.
     pub(crate) programs: Vec<PathBuf>,
-    /// Whether it must be able to signal a server that another guard runs.
+    /// Whether the program must be able to signal a server that another guard runs.
     pub signals_server: bool,
-    /// Another root that is seen, too.
+    /// A second engine root that the program also sees, as `pg_upgrade` needs.
     pub(crate) beside: Option<Beside>,
 }
 
 impl MountView {
-    /// The view of a program that works together with another one. The other's root is seen at `at`, unless it is the same.
+    /// Adds another installation's programs to this view. Their root is mounted at `at`, unless both share one root.
     pub fn with(mut self, other: MountView, at: &Path) -> MountView {
         self.programs.extend(other.programs);
         self.beside = (self.root != other.root).then(|| Beside {
@@ -68,7 +68,7 @@ impl MountView {
 pub(crate) struct Beside {
     /// The root's folder, or `/`.
     pub(crate) root: PathBuf,
-    /// An empty folder of the host that is shown.
+    /// The mount point: an empty host folder that is visible to the program.
     pub(crate) at: PathBuf,
 }
 
@@ -99,7 +99,8 @@ pub(crate) fn enter(
         .open(&view.root)
         .map_err(during("open", &view.root))?;
     let image = PathBuf::from(format!("/proc/self/fd/{}", opened.as_raw_fd()));
-    // The tree is built over a root's own folder: that is there, and nobody here needs it under this name any more.
+    // Build the mount tree over the engine root's own folder. It is known to exist, and the image stays reachable through the
+    // open descriptor.
     let base = if view.is_of_host() {
         Path::new(BASE_ON_HOST)
     } else {
@@ -211,7 +212,7 @@ fn leave_host(is_root: bool) -> io::Result<()> {
             e,
         )
     })?;
-    // Without this the kernel takes no map of groups from somebody who is not root.
+    // The kernel accepts a gid map from an unprivileged process only after `setgroups` is denied.
     fs::write("/proc/self/setgroups", "deny")?;
     fs::write("/proc/self/uid_map", format!("{uid} {uid} 1"))?;
     fs::write("/proc/self/gid_map", format!("{gid} {gid} 1"))

@@ -10,7 +10,7 @@ use nix::mount::{MsFlags, mount};
 use super::skeleton::{BindMount, bind, during, make_place, make_read_only};
 use crate::confine::DEVICES;
 
-/// The place of the host's `/etc`. It is as deep as the real one, so relative links in it still lead somewhere.
+/// The mount point of the host's `/etc` in the sandbox. It has the same depth as `/etc`, so relative symlinks still resolve.
 const SETTINGS: &str = ".etc";
 
 /// The place of a path of the host in a tree.
@@ -70,14 +70,14 @@ fn show_at(path: &Path, place: &Path) -> io::Result<()> {
     make_read_only(place)
 }
 
-/// Fills `/etc` with links, beside the user database that is there. A mount over the host's own `passwd` would vanish
-/// whenever the host replaces that file.
+/// Fills the sandbox's `/etc` with symlinks to the host's files, keeping the generated user database. A mount over the host's
+/// `passwd` would vanish whenever the host replaces that file.
 fn show_settings(base: &Path) -> io::Result<()> {
     show_at(Path::new("/etc"), &base.join(SETTINGS))?;
     make_place(&base.join("etc"), true)?;
     for entry in fs::read_dir("/etc")? {
         let entry = entry?;
-        // Programs take the time zone's name from the target of a link.
+        // Keep the targets of existing symlinks: programs read the time zone's name from that of `/etc/localtime`.
         let target = fs::read_link(entry.path())
             .unwrap_or_else(|_| Path::new("..").join(SETTINGS).join(entry.file_name()));
         match symlink(target, base.join("etc").join(entry.file_name())) {

@@ -18,17 +18,17 @@ fn names_in(folder: &Path) -> Vec<OsString> {
     names
 }
 
-/// The host itself, or a root. Paths of programs are those inside.
+/// Where an engine is installed: on the host, or in an engine root (an unpacked image). Program paths are relative to that root.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Place(Option<EngineRoot>);
 
 impl Place {
-    /// In a root.
+    /// The location of programs inside the given engine root.
     pub fn within(root: &EngineRoot) -> Place {
         Place(Some(root.clone()))
     }
 
-    /// The root, if it is one.
+    /// The engine root; none for an installation on the host.
     pub fn root(&self) -> Option<&EngineRoot> {
         self.0.as_ref()
     }
@@ -110,8 +110,8 @@ impl Place {
         }
     }
 
-    /// Where the modules of servers there are kept, below the node's folder of modules: a module is tried by one server, and
-    /// another one of the same version may have an older C library.
+    /// This installation's subfolder of the node's modules folder. Installations do not share tested modules, because two of the
+    /// same version may have different C libraries.
     pub fn modules(&self, of_node: &Path) -> PathBuf {
         match &self.0 {
             Some(root) => {

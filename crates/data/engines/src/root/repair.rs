@@ -7,7 +7,7 @@ use std::path::Path;
 /// Moves each entry of the folder `fresh` into `kept` that is missing or different there. Follows no link. Intact files stay, as
 /// running servers have them mounted.
 pub(super) fn repair(fresh: &Path, kept: &Path) -> io::Result<()> {
-    // Listed first, as entries leave the folder on the way.
+    // Collect the entries first, since the loop moves them out of the folder.
     let entries: Vec<_> = fs::read_dir(fresh)?.collect::<Result<_, _>>()?;
     for entry in entries {
         let from = entry.path();
@@ -35,7 +35,7 @@ fn is_same(
     (one, of_one): (&Path, &Metadata),
     (other, of_other): (&Path, &Metadata),
 ) -> io::Result<bool> {
-    // The permissions hold the kind of file, too.
+    // The mode bits include the file type, so this compares that too.
     if of_one.permissions() != of_other.permissions() || of_one.len() != of_other.len() {
         return Ok(false);
     }

@@ -33,7 +33,7 @@ impl BindMount {
         }
     }
 
-    /// Whether `other` shows this one already.
+    /// Whether the mount `other` already contains this mount's path.
     fn is_within(&self, other: &BindMount) -> bool {
         let is_same = |shown: &BindMount| shown.source == Path::new("/").join(&shown.at);
         self.at != other.at && self.at.starts_with(&other.at) && is_same(self) && is_same(other)
@@ -68,7 +68,7 @@ impl Skeleton<'_> {
         Ok(())
     }
 
-    /// Mounts what the image has in one folder, which is there.
+    /// Mounts the entries of one image folder into the tree. Recreates in memory the subfolders that lack a needed mount point.
     fn lay(&self, folder: &Path, shown: &[&BindMount]) -> io::Result<()> {
         let listed = fs::read_dir(self.image.join(folder)).map_err(during("read", folder))?;
         for entry in listed {
@@ -86,12 +86,12 @@ impl Skeleton<'_> {
                 make_place(&self.base.join(&at), true)?;
                 self.lay(&at, &below)?;
             }
-            // Anything else is in the way of what the host shows there.
+            // Any other entry of the image is left out, because a host path is mounted in its place.
         }
         Ok(())
     }
 
-    /// Whether the image has something to mount this on, without a link on the way.
+    /// Whether the image has a mount point for this bind mount, with no symlink in its path.
     fn has_place(&self, one: &BindMount) -> bool {
         let mut above = one.at.ancestors().skip(1);
         let kind =
@@ -125,7 +125,7 @@ pub(super) fn make_place(place: &Path, is_folder: bool) -> io::Result<()> {
     if !above.is_dir() {
         make_place(above, true)?;
     }
-    // As a path that ends in `..` is by now.
+    // A path that ends in `..` already exists once its parent is created.
     if place.is_dir() {
         return Ok(());
     }

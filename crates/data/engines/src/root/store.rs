@@ -58,7 +58,7 @@ impl EngineStore {
         EngineStore { folder }
     }
 
-    /// All of them, by engine and version. A folder that is not there has none.
+    /// Lists the added engines, sorted by engine and version. Empty if the store's folder is missing.
     ///
     /// # Errors
     /// [`EngineError::Io`] names an entry that cannot be read.
@@ -75,7 +75,7 @@ impl EngineStore {
                 continue;
             }
             let bytes = match fs::read(&path) {
-                // Removed since.
+                // The entry was removed after the folder was listed.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 bytes => bytes.map_err(read(&path))?,
             };
@@ -94,7 +94,8 @@ impl EngineStore {
         Ok(all)
     }
 
-    /// Adds one, in place of another of the same version. The entry stays with the running user: nodes mount what it names.
+    /// Registers an engine, replacing one of the same version. The running user keeps ownership of the entry, because nodes mount
+    /// the path in it.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -140,13 +141,13 @@ impl EngineStore {
         })
     }
 
-    /// Nobody else has to read here: guards enter a root before they become the engines' account.
+    /// Creates the store's folder with mode 0700. Engines need no access: guards enter a root before they drop privileges.
     fn make(&self) -> io::Result<()> {
         make_open_dir(&self.folder)?;
         fs::set_permissions(&self.folder, fs::Permissions::from_mode(0o700))
     }
 
-    /// Removes one, and its root with it where that was unpacked here and no other engine is in it.
+    /// Unregisters an engine. Also deletes its root, if this store unpacked it and no other engine uses it.
     ///
     /// # Errors
     /// [`EngineError::Io`].

@@ -16,8 +16,8 @@ use crate::zone_names::{ZoneSource, missing_zones};
 const ZONES: &str = "usr/share/zoneinfo";
 const OF_ROOT: &str = "zoneinfo-of-root";
 
-/// Makes the complete folder in `made`, which the engine sees as `made_inside`. None where the image lacks no zone, or has no
-/// such folder: its engine then brings its own zones, or needs none.
+/// Builds a complete time zone folder in `made`, which the engine sees as `made_inside`. None where the image lacks no zone, or
+/// has no such folder: its engine then brings its own zones, or needs none.
 pub(super) fn complete(
     image: &Path,
     made: &Path,
@@ -31,7 +31,7 @@ pub(super) fn complete(
     }
     let own = image.join(ZONES);
     let mut missing = missing_zones(|name| fs::symlink_metadata(own.join(name)).is_ok());
-    // A root whose packages were only unpacked has a link to nothing here, at which PostgreSQL fails to list the zones.
+    // In a root of merely unpacked packages, `localtime` is a dangling symlink, on which PostgreSQL fails to list time zones.
     if own.join("localtime").is_symlink()
         && fs::symlink_metadata(image.join("etc/localtime")).is_err()
     {
@@ -66,8 +66,8 @@ pub(super) fn complete(
     }))
 }
 
-/// Links each entry of one folder below `own` into `zones`. No link is made on the way to a missing zone, so nothing is written
-/// through one.
+/// Symlinks the entries of one of the image's time zone folders into `zones`. Folders that must receive a missing zone are not
+/// linked, so nothing is written through a symlink.
 fn link_folder(
     own: &Path,
     zones: &Path,

@@ -26,7 +26,7 @@ pub struct SentinelConfig {
     pub inner_password: String,
     /// The password of clients.
     pub client_password: String,
-    /// No vote was given above this epoch.
+    /// The Sentinel's starting epoch, at least as high as any in which it has voted.
     pub epoch: u64,
 }
 
@@ -76,7 +76,7 @@ impl SentinelConfig {
         Ok(file)
     }
 
-    /// The accounts.
+    /// Renders the Sentinel's ACL file.
     #[must_use]
     pub fn acl(&self) -> String {
         let inner = hex::encode(Sha256::digest(self.inner_password.as_bytes()));

@@ -12,9 +12,9 @@ use crate::guard::Signal;
 use crate::process::{EngineProcess, Launch};
 use crate::redis::{AGENT_ACCOUNT, RedisClient, RedisHost, RedisPaths, wait_ready};
 
-/// Sentinel's own periods suit a primary that may be silent for 30 s. Here it asks servers for replicas every second rather
-/// than every 10 s, pings and asks for other opinions more often than each second, and promotes nobody for 2 s rather than
-/// 30 s after it was paused itself.
+/// Overrides of Sentinel's timers, whose defaults suit a 30 s timeout. It polls INFO every second instead of every 10 s, and
+/// pings servers and queries other Sentinels more than once a second. After a pause of its own it blocks failovers for 2 s
+/// instead of 30 s.
 ///
 /// It sends hello messages only after its own failovers: its owner tells it of the others. Servers refuse those messages,
 /// and a Sentinel that expected them would keep reconnecting.
@@ -47,7 +47,7 @@ pub struct SentinelServer {
 pub struct SentinelEvents(redis::aio::PubSub);
 
 impl SentinelEvents {
-    /// Waits until it says that another server is the primary; false when the connection has ended.
+    /// Waits until the Sentinel announces a new primary. False if the connection has ended.
     pub async fn turned(&mut self) -> bool {
         self.0.on_message().next().await.is_some()
     }

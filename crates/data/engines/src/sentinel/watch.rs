@@ -37,7 +37,7 @@ pub struct WatchedMaster {
     pub address: SocketAddr,
     /// How many Sentinels must agree, for this one to replace it.
     pub quorum: u16,
-    /// The epoch in which it was elected; 0 for one that was never.
+    /// The epoch in which the primary was elected; 0 if it never was.
     pub config_epoch: u64,
     /// Whether the Sentinels are in the middle of a failover.
     pub failing_over: bool,
@@ -45,13 +45,13 @@ pub struct WatchedMaster {
     pub down: bool,
     /// How long it has been considered down.
     pub down_ms: u64,
-    /// Whether it has left a ping unanswered, or takes no connection.
+    /// Whether the primary has left a ping unanswered, or takes no connection.
     pub is_silent: bool,
     /// After how much silence this Sentinel considers it down.
     pub down_after_ms: u32,
     /// Sentinels that this one knows besides itself.
     pub other_sentinels: u16,
-    /// Replicas that it knows and may promote.
+    /// The number of promotable replicas that the Sentinel knows.
     pub replicas: u16,
 }
 
@@ -154,9 +154,8 @@ impl RedisClient {
         self.ask(&["SENTINEL", "REMOVE", name]).await
     }
 
-    /// Tells a Sentinel of another one that watches the same primary, as that one does through the primary while it answers.
-    /// Source of the message: `sentinelProcessHelloMessage` of Redis 7. Where the primary's epoch is newer, the Sentinel takes it over,
-    /// and tells it to all.
+    /// Sends a Sentinel a hello message on behalf of a peer that monitors the same primary. If the message has a newer epoch, the
+    /// Sentinel adopts and spreads its primary. Format: `sentinelProcessHelloMessage` of Redis 7.
     ///
     /// # Errors
     /// [`EngineError::Redis`].

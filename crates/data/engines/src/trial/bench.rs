@@ -29,7 +29,7 @@ pub struct TrialBench {
     pub server_tls: TlsPem,
     /// The certificate of the replication account, of the same authority.
     pub follower_tls: TlsPem,
-    /// Its subject, as OpenSSL writes it in one line.
+    /// The subject of the replication certificate, in OpenSSL's one-line form.
     pub follower_subject: String,
 }
 
@@ -74,7 +74,7 @@ impl TrialBench {
 
     fn clear(&self) -> Result<(), EngineError> {
         for member in self.members() {
-            // With the folder of its socket, which lies elsewhere.
+            // This also removes the member's socket folder, which is outside the scratch folder.
             MemberPaths::new(&member, &self.account)?.remove_all()?;
         }
         durable::remove_tree(&self.folder)

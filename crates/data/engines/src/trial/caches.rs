@@ -15,7 +15,7 @@ use crate::redis::{
 };
 
 impl TrialBench {
-    /// Tries a Redis or Valkey.
+    /// Smoke-tests a Redis or Valkey installation.
     ///
     /// # Errors
     /// When it cannot start, save its keys or be followed.
@@ -34,7 +34,7 @@ impl TrialBench {
                 let (follower, _) = started.await.map_err(during("replicate"))?;
                 let has_it = || async {
                     let replica = follower.client().info().await?.replica;
-                    // It refuses questions about keys while it loads them.
+                    // Check the link first: a replica rejects key commands while it loads its data.
                     Ok(replica.is_some_and(|replica| replica.linked)
                         && follower.client().ask(&["EXISTS", "trial"]).await?)
                 };
@@ -49,7 +49,7 @@ impl TrialBench {
         .await
     }
 
-    /// Tries a Memcached.
+    /// Smoke-tests a Memcached installation.
     ///
     /// # Errors
     /// When it cannot start.

@@ -16,7 +16,7 @@ impl Layer {
 
     fn entry(mut self, path: &str, kind: EntryType, mode: u32, target: &str, bytes: &str) -> Layer {
         let mut header = Header::new_gnu();
-        // Written as it is: the library's own way refuses paths that lead upwards.
+        // Write the path's raw bytes: the tar library refuses paths with `..`.
         header.as_old_mut().name[..path.len()].copy_from_slice(path.as_bytes());
         header.as_old_mut().linkname[..target.len()].copy_from_slice(target.as_bytes());
         header.set_entry_type(kind);

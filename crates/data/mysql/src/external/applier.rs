@@ -24,7 +24,8 @@ use crate::standby::{NO_SUCH_TABLE, briefly};
 use crate::writes::UNLOGGED;
 
 const DOING: &str = "follow an external source";
-/// A source may send any statement, so it does not get the administrator's session.
+/// The account that applies an external source's binlog. A source may send any statement, so it must not run as the
+/// administrator.
 pub(crate) const APPLIER_USER: &str = "rdsapplier";
 /// Minimum interval between attempts to replicate with the same configuration.
 const RETRY_AFTER: Duration = Duration::from_secs(3);
@@ -36,7 +37,7 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 pub(crate) struct Applying {
     turn: u64,
     since: Instant,
-    /// None once its end is noted.
+    /// The replication task; none once its result has been recorded.
     task: Option<JoinHandle<Result<Infallible, Halt>>>,
 }
 
@@ -48,7 +49,8 @@ impl Drop for Applying {
     }
 }
 
-/// Has a server that leads follow the source that its users have named, if any. `owner` names its instance or cluster for good.
+/// Keeps a primary replicating from the external source that its users configured, if any. `owner` is the permanent id of its
+/// instance or cluster.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`]. Troubles with the source are reported to users instead.
@@ -99,11 +101,11 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
     Ok(())
 }
 
-/// The account is this server's alone, comes in over the Unix socket, and has a new password for each attempt.
+/// Creates the applier's account. It is not replicated, logs in over the Unix socket, and gets a new password for each attempt.
 async fn make_account(server: &RunningMysql, is_green: bool) -> Result<OptsBuilder, EngineError> {
     let password = hex::encode(rand::random::<[u8; 16]>());
     let replays = match server.flavour() {
-        // A green side is read-only for everybody else.
+        // The green side of a deployment is read-only, so its applier needs the privilege to bypass that.
         Flavour::Mariadb if is_green => "BINLOG REPLAY, READ_ONLY ADMIN",
         Flavour::Mysql if is_green => "REPLICATION_APPLIER, CONNECTION_ADMIN",
         Flavour::Mariadb => "BINLOG REPLAY",
@@ -152,7 +154,8 @@ impl Applier {
             let logged = u64::from(event.header().timestamp());
             let age_s = || (UnixMillis::now().0 / 1_000).saturating_sub(logged);
             let mut steps = translator.take(&event)?;
-            // The users of an external source may skip or delay single transactions.
+            // Batch transactions only for blue/green deployments: users of an external source may skip or delay single
+            // transactions.
             if self.own_tls.is_some() {
                 steps = read_ahead(&mut log, &mut translator, steps)?;
             }
@@ -179,14 +182,15 @@ impl Applier {
                     Step::Commit(place) => {
                         let changes = reached(&place, age_s()) + ", skip_one = 0, in_doubt = NULL";
                         if std::mem::take(&mut is_in_doubt) {
-                            // The statement has happened, even if a user has stopped replication meanwhile.
+                            // The statement has committed implicitly, so record the progress even if a user has stopped
+                            // replication meanwhile.
                             session.query_drop("COMMIT").await?;
                             commit_if(&mut session, &changes, "in_doubt IS NOT NULL").await?;
                         } else {
                             order.commit(&mut session, &changes).await?;
                         }
                     }
-                    // A server logs nothing for an update that changes nothing.
+                    // Recording an unchanged position is cheap: a no-op update writes no binlog.
                     Step::Idle(place) => order.commit(&mut session, &reached(&place, 0)).await?,
                 }
             }
@@ -209,7 +213,7 @@ impl Applier {
             .as_ref()
             .is_some_and(|owner| *owner != self.owner)
         {
-            // A restore to the second before a mistake must not fetch that mistake again.
+            // A restored copy must not resume replication by itself: it would fetch again the mistake that the restore undid.
             let why = "This is a copy of the database that followed the source. CALL mysql.rds_start_replication to continue from here";
             return Err(Halt::Lasting(0, why.to_owned()));
         }

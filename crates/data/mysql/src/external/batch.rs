@@ -24,7 +24,8 @@ pub(super) fn read_ahead(
     Ok(merge(steps))
 }
 
-/// Drops the commit between two whole transactions of rows. Anything else may commit or roll back by itself.
+/// Merges consecutive row-only transactions by dropping the commits between them. Other transactions may commit or roll back
+/// implicitly, and stay separate.
 fn merge(steps: Vec<Step>) -> Vec<Step> {
     let mut merged = Vec::new();
     let mut follows_rows = false;

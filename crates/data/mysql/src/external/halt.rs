@@ -7,7 +7,7 @@ const PASSING: [u16; 6] = [1053, 1205, 1213, 1290, 1317, 1927];
 /// The source lacks the requested binlog position.
 const NOT_IN_THE_LOG: u16 = 1236;
 const PACKET_TOO_LARGE: u16 = 1153;
-/// The engines' codes for a source that cannot be reached, and for what a follower cannot go on from.
+/// MySQL's error codes for an unreachable source, and for a fatal replication error.
 const UNREACHABLE: u16 = 2003;
 const FATAL: u16 = 1593;
 
@@ -52,7 +52,7 @@ impl Halt {
     }
 }
 
-/// An error of the node's own server.
+/// Classifies an error from the local server as transient or permanent.
 impl From<Error> for Halt {
     fn from(error: Error) -> Halt {
         match error {

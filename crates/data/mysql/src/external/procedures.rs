@@ -137,7 +137,7 @@ fn start(checks: &str, skips: bool) -> String {
         &format!("NOT EXISTS (SELECT 1 FROM {SOURCE})"),
         "There is no external source: CALL mysql.rds_set_external_source first",
     );
-    // A statement stays in doubt until the user has been told of it.
+    // Clear the mark of an in-doubt statement only if replication had stopped with an error, so that the user has seen it.
     let changes = format!(
         "in_doubt = IF(state = 'stopped' AND errno <> 0, NULL, in_doubt), state = 'starting', owner = NULL, \
          skip_one = {skips}, errno = 0, error = NULL"
@@ -152,7 +152,7 @@ fn start(checks: &str, skips: bool) -> String {
     )
 }
 
-/// The columns have the names that the engine's own `SHOW REPLICA STATUS` has.
+/// Builds the SQL that reports external replication status, with the column names of `SHOW REPLICA STATUS`.
 fn status(flavour: Flavour) -> String {
     let (source, replica, gtids) = match flavour {
         Flavour::Mariadb => ("Master", "Slave", "Gtid_Slave_Pos"),

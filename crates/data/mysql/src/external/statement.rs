@@ -33,14 +33,16 @@ fn big_endian<'a>(bytes: impl Iterator<Item = &'a u8>) -> u64 {
     bytes.fold(0, |sum, byte| sum << 8 | u64::from(*byte))
 }
 
-/// Sets what the source's session had when it ran a statement. None when the event is cut short.
+/// Builds the `SET` statement that recreates the source session's variables for a logged statement. None if the event is
+/// truncated.
 pub(super) fn session(query: &QueryEvent<'_>, second: u32, flavour: Flavour) -> Option<String> {
-    // The log leaves these out where they have their defaults.
+    // Start from these variables' defaults: the binlog omits them when they have their default values.
     let mut set = vec![String::from(
         "auto_increment_increment = 1, auto_increment_offset = 1, lc_time_names = 0",
     )];
     if flavour == Flavour::Mariadb {
-        // An older source has no such setting, and its new tables must get the collation of its earlier ones.
+        // Clear `character_set_collations`, which older sources lack, so that their new tables get the same collation as their
+        // existing ones.
         set[0] += " /*M!110201 , character_set_collations = '' */";
     }
     let mut fields = Fields(query.status_vars_raw());
@@ -72,7 +74,7 @@ pub(super) fn session(query: &QueryEvent<'_>, second: u32, flavour: Flavour) -> 
             8 => numbers(2, &["collation_database"])?,
             13 | 128 => micros = fields.number(3)?,
             16 => numbers(1, &["explicit_defaults_for_timestamp"])?,
-            // The catalog, the tables of an update, the user, the databases, the number of a transaction.
+            // Skip unneeded status variables: the catalog, an update's table map, the user, the databases and the transaction id.
             6 => _ = fields.counted(1)?,
             9 | 17 | 129 => _ = fields.bytes(8)?,
             11 => _ = (fields.counted(1)?, fields.counted(1)?),
@@ -82,7 +84,8 @@ pub(super) fn session(query: &QueryEvent<'_>, second: u32, flavour: Flavour) -> 
             _ => break,
         }
     }
-    // It keeps the temporary tables of sessions apart. MySQL lets only administrators set it, and logs rows by default.
+    // `pseudo_thread_id` keeps the temporary tables of sessions apart. MySQL lets only administrators set it, and logs rows by
+    // default.
     if flavour == Flavour::Mariadb {
         set.push(format!("pseudo_thread_id = {}", query.thread_id()));
     }
@@ -117,7 +120,7 @@ fn pass_databases(fields: &mut Fields<'_>) -> Option<()> {
     Some(())
 }
 
-/// The collations that a MariaDB from 11.2 on takes for character sets.
+/// Parses a logged `character_set_collations` (MariaDB 11.2 and later): each character set's default collation.
 fn collations(fields: &mut Fields<'_>) -> Option<String> {
     let pairs = (0..fields.number(1)?)
         .map(|_| Some(format!("{}={}", fields.number(2)?, fields.number(2)?)));
@@ -167,7 +170,8 @@ pub(super) fn variable(mut fields: Fields<'_>) -> Option<[String; 2]> {
     Some([names, format!("SET @{name} = {value}")])
 }
 
-/// Nine digits take four bytes, counted from the point outward. The first bit is the sign; a negative number is inverted.
+/// Decodes a binary DECIMAL. Nine digits take four bytes, counted from the point outward. The first bit is the sign; a negative
+/// number is inverted.
 fn decimal(mut fields: Fields<'_>) -> Option<String> {
     const BYTES_OF_DIGITS: [u64; 10] = [0, 1, 1, 2, 2, 3, 3, 4, 4, 4];
     let &[all, scale] = fields.bytes(2)? else {

@@ -32,19 +32,19 @@ mod kind {
     pub(super) const MARIADB_GTID: u8 = 162;
     pub(super) const COMPRESSED_QUERY: u8 = 165;
     pub(super) const ROWS: [u8; 7] = [23, 24, 25, 30, 31, 32, 39];
-    /// Notes of the log about itself, and the wrapping of a compressed transaction, which the client library opens.
+    /// Event types to skip: binlog control events, and the wrapper of a compressed transaction, which the client library unpacks.
     pub(super) const NOTES: [u8; 11] = [3, 28, 29, 35, 36, 37, 40, 160, 161, 163, 164];
 }
 
 const HEADER_BYTES: usize = 19;
 const TABLE_ID_BYTES: usize = 6;
-/// Flags: of rows, of any event, of MariaDB's GTIDs.
+/// Flag bits of row events, of all events, and of MariaDB's GTID events, in that order.
 const ENDS_STATEMENT: u8 = 1;
 const NEEDS_NO_DATABASE: u16 = 8;
 const STANDS_ALONE: u64 = 1;
 /// The rows of a statement go in parts of about this size, far below any `max_allowed_packet` in use.
 const ROWS_BYTES_MAX: usize = 256 << 10;
-/// How RDS's statements about its own tables begin.
+/// Prefixes of the housekeeping statements that RDS runs on its own tables.
 const HOUSEKEEPING: [&str; 3] = [
     "INSERT INTO mysql.rds_",
     "DELETE FROM mysql.rds_",
@@ -56,7 +56,7 @@ pub(super) enum Step {
     /// A transaction begins.
     Begin,
     Run(Vec<u8>),
-    /// A statement with these first words comes next, and commits by itself.
+    /// The next statement commits implicitly, so a crash would leave its outcome in doubt. Holds its first words.
     Doubt(String),
     /// The transaction is complete. Holds the position after it.
     Commit(Place),
@@ -75,7 +75,7 @@ pub(super) struct Translator {
     /// Whether the transaction goes on until an event ends it. Otherwise it is one statement.
     is_open: bool,
     skips: bool,
-    /// The tables of the present statement, and the ids of those that are left out.
+    /// The current statement's table map events, and the ids of the tables that are not replicated.
     tables: Vec<u8>,
     left_out: Vec<u64>,
     rows: Vec<u8>,
@@ -149,7 +149,8 @@ impl Translator {
     fn rotate(&mut self, event: &Event) -> Option<()> {
         let mut fields = Fields(event.data());
         self.place.position = fields.number(8)?;
-        // The first one comes before the log has said whether events have checksums.
+        // The first rotate event arrives before the format description says whether events have checksums. So test for a trailing
+        // checksum.
         let sent = encode(event, &[]);
         let (body, sum) = sent.split_last_chunk::<4>()?;
         if crc32fast::hash(body).to_le_bytes() == *sum {
@@ -269,7 +270,7 @@ impl Translator {
         let mut fields = Fields(event.data());
         let table = fields.number(TABLE_ID_BYTES as u64)?;
         let _flags = fields.number(2)?;
-        // The tables of this schema are each server's own.
+        // Rows of the `mysql` schema are not replicated: each server keeps its own.
         if fields.counted(1)? == b"mysql" {
             self.left_out.push(table);
         } else {
@@ -296,7 +297,7 @@ impl Translator {
         Some(())
     }
 
-    /// Makes a whole statement of the rows so far.
+    /// Emits the buffered row events as one `BINLOG` statement.
     fn send_rows(&mut self) {
         let mut rows = std::mem::take(&mut self.rows);
         if let Some(flags) = rows.get_mut(self.last_rows_at + HEADER_BYTES + TABLE_ID_BYTES) {
@@ -317,7 +318,7 @@ fn first_words(query: &QueryEvent<'_>) -> String {
 
 fn check_sum(event: &Event) -> Result<(), Halt> {
     let footer = event.footer();
-    // A source changes a log's first event as it sends it.
+    // Skip the checksum of the format description event, which the source modifies while sending it.
     let is_summed = footer.get_checksum_enabled()
         && footer.get_checksum_alg() == Ok(Some(CRC32))
         && event.header().event_type_raw() != kind::FORMAT;
@@ -365,7 +366,7 @@ fn unsupported(what: &str) -> Halt {
     ))
 }
 
-/// The account of a source's standby means nothing here.
+/// Whether a statement manages the account of the source's standby. That account is of no use on this server.
 fn is_about_standby(sql: &[u8]) -> bool {
     begins(
         sql,

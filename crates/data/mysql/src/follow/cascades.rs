@@ -11,7 +11,7 @@ use crate::flavour::Flavour;
 use crate::running::RunningMysql;
 
 const DOING: &str = "pass over rows that a cascade has deleted";
-/// The status of a follower names only the worker that has failed.
+/// Queries the applier workers' error messages. The replica's status only says which worker failed.
 const ERRORS: &str = "SELECT last_error_message AS error \
     FROM performance_schema.replication_applier_status_by_worker WHERE last_error_number <> 0";
 

@@ -70,7 +70,7 @@ impl FollowState {
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`].
     pub async fn wait(self, server: &RunningMysql) -> Result<Option<ReplayWait>, EngineError> {
-        // The replica's status has only the coordinator's state, and not its workers'.
+        // Query the process list: the replica's status shows only the coordinator's state, and not its workers'.
         const WAITS: &str = "SELECT state AS state FROM information_schema.processlist
             WHERE user = 'system user' AND state RLIKE '^Waiting for table.* lock|_DELAY'";
         if self.seconds.is_none_or(|seconds| seconds == 0) {
@@ -96,8 +96,8 @@ pub enum Trouble {
     Applying(u32),
 }
 
-/// Has the server follow `source`, from where its own files end. It may have followed another one before, and has applied what
-/// it received then.
+/// Starts replicating from `source` at the server's current position. Any relay log from an earlier source must already be
+/// applied.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -108,7 +108,7 @@ pub async fn follow(server: &RunningMysql, source: &Source) -> Result<(), Engine
     }
 }
 
-/// Has a follower take nothing more and apply what it has received. True once it has, or never will.
+/// Stops a replica's receiver and lets it apply its relay log. True once it has finished, or cannot go further.
 ///
 /// Reconfiguring replication discards the relay log, which may by then hold the only copy of acknowledged transactions.
 ///
@@ -122,7 +122,7 @@ pub async fn apply_received(server: &RunningMysql) -> Result<bool, EngineError> 
     }
 }
 
-/// As [`follow_state`], but an applier that has stopped though its data is right goes on.
+/// As [`follow_state`], but also restarts an applier that stopped on a harmless error.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].

@@ -47,7 +47,7 @@ pub(super) async fn follow(server: &RunningMysql, source: &Source) -> Result<(),
     server.run(doing, "START SLAVE").await
 }
 
-/// Has a follower take nothing more and apply what it has received. True once it has, or never will.
+/// Stops a replica's receiver and lets it apply its relay log. True once it has finished, or cannot go further.
 ///
 /// Reconfiguring replication discards the relay log, which may by then hold the only copy of acknowledged transactions.
 pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, EngineError> {
@@ -65,7 +65,7 @@ pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, Engine
         return Ok(true);
     }
     if status.get("Slave_SQL_Running") == "Yes" {
-        // With a log position instead of a GTID it was started below, and applies one after the other.
+        // An applier without GTIDs was started by the code below, from a relay log position, and applies serially.
         return if status.get("Using_Gtid") == "No" {
             Ok(status.get("Slave_SQL_Running_State").contains(ALL_READ))
         } else {
@@ -95,7 +95,8 @@ async fn first_unapplied(server: &RunningMysql) -> Result<Option<(String, u64)>,
     found.map_err(EngineError::io("read the relay log"))
 }
 
-/// Reads the files themselves: the server lists no event that is larger than a client's packet.
+/// Finds the first unapplied transaction by reading the relay log files directly. The server cannot list events larger than a
+/// client's packet.
 fn first_in_relay_log(data: &Path, applied: &GtidSet) -> io::Result<Option<(String, u64)>> {
     let files = match listed(&data.join("relay.index")) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -103,7 +104,7 @@ fn first_in_relay_log(data: &Path, applied: &GtidSet) -> io::Result<Option<(Stri
     };
     for file in files {
         let mut log = match LogReader::open(&data.join(&file)) {
-            // A crash came before anything was in it.
+            // A crash left this relay log file empty.
             Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => continue,
             log => log?,
         };

@@ -75,7 +75,7 @@ pub(crate) fn client_tls(files: &TlsFiles) -> SslOpts {
         .with_client_identity(Some(identity))
 }
 
-/// The transactions that the server at an address has.
+/// Queries the executed GTID set of the server at an address.
 pub(crate) async fn executed_by(
     address: SocketAddr,
     tls: &TlsFiles,
@@ -132,7 +132,8 @@ pub(super) async fn stand_alone(server: &RunningMysql) -> Result<(), EngineError
 /// Resets the replication configuration of a server that has applied its entire relay log.
 async fn forget(server: &RunningMysql, doing: &str) -> Result<(), EngineError> {
     server.run(doing, "STOP REPLICA IO_THREAD").await?;
-    // Of a transaction whose source died it may have a part: it would wait a minute for the rest, with rows locked.
+    // Kill the idle applier. It may hold a partial transaction from a dead source, and would wait a minute for the rest, with
+    // rows locked.
     let idle = "SELECT CAST(id AS CHAR) AS id FROM information_schema.processlist \
                 WHERE user = 'system user' AND state LIKE '% has read all relay log%'";
     if let Some(thread) = text(&server.ask(doing, idle).await?, "id") {
@@ -210,8 +211,8 @@ fn one_line(set: &str) -> String {
     set.replace('\n', "")
 }
 
-/// How many transactions are in a set: `UUID:1-5:7,UUID:TAG:1-2` has eight. All copies have them in one order, so it says how far
-/// one is.
+/// How many transactions are in a set: `UUID:1-5:7,UUID:TAG:1-2` has eight. All copies apply transactions in one order, so the
+/// count measures a copy's progress.
 pub(crate) fn transactions(set: &str) -> u64 {
     let parts = set.split([',', ':']).map(str::trim);
     let counts = parts.filter_map(|part| {

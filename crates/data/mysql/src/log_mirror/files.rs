@@ -16,7 +16,7 @@ use crate::paths::MysqlPaths;
 use crate::running::RunningMysql;
 
 const DOING: &str = "mirror the binary log";
-/// The most that one message carries.
+/// Maximum binlog bytes in one message to the standby.
 const RANGE_BYTES_MAX: u64 = 4 << 20;
 
 /// A file of a binary log, up to the end of a transaction.
@@ -84,7 +84,7 @@ pub struct LogMirror {
 }
 
 impl LogMirror {
-    /// An empty one. Its folder must not be there.
+    /// Creates an empty binlog mirror. Its folder must not exist yet.
     #[must_use]
     pub fn new(paths: &MysqlPaths) -> LogMirror {
         LogMirror::in_folder(paths.log_mirror())
@@ -155,7 +155,7 @@ impl LogMirror {
         let written = blocking(move || {
             number_of(&name)?;
             if at == 0 {
-                // A server that started on it would take it for the log of its own crash.
+                // Clear the in-use flag, or a server that starts on this file would run crash recovery from it.
                 mark_as_closed(&mut bytes);
             }
             let mut options = OpenOptions::new();

@@ -28,7 +28,7 @@ pub struct WholeMirror {
 }
 
 impl LogMirror {
-    /// Makes the mirror end where a follower does that has applied all of its relay log.
+    /// Aligns the mirror's end with the transactions of a standby that has applied its entire relay log.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`]; [`EngineError::Io`], also when the relay log does not continue the mirror.
@@ -85,11 +85,11 @@ fn append_received(
     let mut to = BufWriter::new(file);
     // The transaction whose events are being appended.
     let mut taken = None;
-    // After an empty file, positions in the next one would fit too.
+    // Track binlog rotations: if the mirrored file is empty, offsets in the primary's next file would match too.
     let mut is_same_file = true;
     for name in listed(&data.join("relay.index"))? {
         let mut log = match LogReader::open(&data.join(name)) {
-            // The server has just removed it, or has crashed before anything was in it.
+            // The server has just purged this relay log file, or a crash left it empty.
             Err(e) if matches!(e.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof) => {
                 continue;
             }
@@ -101,7 +101,8 @@ fn append_received(
                     let server = begun.server;
                     let number = begun.number;
                     if taken == Some((server.clone(), number)) {
-                        // It was cut short, and is sent again.
+                        // The same GTID twice means that the transaction was truncated and resent, so the mirror cannot be
+                        // completed.
                         return Err(apart());
                     }
                     let is_lacking =
@@ -137,7 +138,7 @@ impl WholeMirror {
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`]: the server may still run. [`EngineError::Io`].
     pub async fn replace_log_of(self, server: &RunningMysql) -> Result<(), EngineError> {
-        // Writing all dirty pages can take minutes. InnoDB's own log is synced, and the next start recovers from that.
+        // Skip flushing dirty pages, which can take minutes. InnoDB's redo log is synced, and the next start recovers from it.
         server
             .run(DOING, "SET GLOBAL innodb_fast_shutdown = 2")
             .await?;
@@ -148,7 +149,8 @@ impl WholeMirror {
         moved.map_err(EngineError::io(DOING))
     }
 
-    /// The server's own files go into the mirror's folder, as removing them can take long.
+    /// Installs the mirror as the server's binlog. The server's own files are moved to the mirror's folder, since deleting them
+    /// can be slow.
     pub(super) fn move_into(self, data: &Path, account: &EngineAccount) -> io::Result<()> {
         let own = log_files(data)?;
         let last = data.join(own.last().ok_or(ErrorKind::NotFound)?);

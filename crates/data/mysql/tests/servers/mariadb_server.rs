@@ -88,7 +88,7 @@ async fn drivers_of_auroras_learn_who_writes() {
     let bed = Bed::new();
     let (member, running) = writer(&bed).await;
     let sql = |sql: &str| said(&member.sql(&bed, "secret99", sql));
-    // As AWS's drivers ask.
+    // Query the cluster's topology as AWS's drivers do.
     let members =
         "set time_zone = '+05:00'; select server_id, session_id = 'MASTER_SESSION_ID', cpu,
         replica_lag_in_milliseconds from information_schema.replica_host_status
@@ -140,7 +140,7 @@ async fn a_copy_of_a_killed_writers_files_follows_it_where_they_end() {
         .arg(reader.paths.data())
         .status();
     assert!(copied.unwrap().success());
-    // As a view of a writer that follows somebody may have them, when it was taken while these were written.
+    // Plant half-written replication metadata, as a view of a replicating writer's volume may contain.
     for (name, half) in [
         ("master.info", "33\n"),
         ("relay-log.info", ""),
@@ -163,7 +163,7 @@ async fn a_copy_of_a_killed_writers_files_follows_it_where_they_end() {
                 "select group_concat(n order by n) from shop.t",
             ))
         };
-        // The second time it has the rows before it has connected.
+        // Wait for streaming too: on its second start, the reader has the rows before it has connected.
         let streams = async || follow_state(&reading).await.unwrap().unwrap().streaming;
         while rows() != "1,2" || !streams().await {
             assert!(

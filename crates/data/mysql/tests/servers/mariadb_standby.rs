@@ -141,7 +141,7 @@ async fn a_commit_waits_for_its_standby_until_nobody_shall() {
     pair.has(&pair.second, "1,2").await;
 }
 
-/// From within a thread of its own.
+/// Blocks on a future from synchronous code.
 fn wait<T>(future: impl Future<Output = T>) -> T {
     tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(future))
 }
@@ -195,7 +195,7 @@ async fn a_standby_that_lags_far_behind_holds_nobody_up() {
 async fn a_standby_that_was_killed_still_has_what_it_answered_for() {
     let pair = pair().await;
     pair.following.process().kill().await;
-    // It starts again, receives, and applies nothing.
+    // The standby restarts and receives the binlog, but applies nothing.
     let following = pair.second.start().await;
     follow(
         &following,

@@ -34,7 +34,8 @@ const LARGE_OBJECTS: &str = "
     SELECT 'the large objects', concat(count(*), ' ', sum(hashtextextended(concat(id, ' ', xmin), 0)))
     FROM (SELECT loid, xmin FROM pg_largeobject UNION ALL SELECT oid, xmin FROM pg_largeobject_metadata) r (id, xmin)";
 
-/// The master password reaches the green side through the catalog.
+/// Digests of roles, databases and their settings. The master password is excluded, since our catalog carries it to the green
+/// side.
 const SHARED: &str = "
     SELECT 'role ' || rolname, md5(concat((rolinherit, rolcreaterole, rolcreatedb, rolcanlogin, rolbypassrls, rolconnlimit, extract(epoch FROM rolvaliduntil)),
         CASE WHEN rolname <> $1 THEN rolpassword END, ARRAY(SELECT DISTINCT roleid FROM pg_auth_members WHERE member = r.oid ORDER BY 1))) FROM pg_authid r
@@ -111,7 +112,7 @@ pub(super) async fn find(
         .texts(&format!("SELECT to_regclass('{BASELINE}')::text"))
         .await?
         .is_empty();
-    // A table may have been created between the publication and the baseline.
+    // Also look for unpublished tables: one may have been created between the publication and the schema baseline.
     let of_tables = format!(
         "SELECT format('The table %s in %s ', c.oid::regclass, current_database()) || CASE
             WHEN relpersistence = 'u' THEN 'is unlogged.'
@@ -145,7 +146,7 @@ pub(super) async fn find(
                 .chain(now.keys())
                 .filter(|name| before.get(*name) != now.get(*name)),
         );
-        // The objects of a created or dropped database would bury its name.
+        // Report a created or dropped database once, without listing all the objects in it.
         let whole = Vec::from_iter(
             changed
                 .iter()

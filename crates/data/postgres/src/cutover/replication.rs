@@ -22,7 +22,8 @@ async fn slot_name(session: &Session) -> Result<String, EngineError> {
         .concat())
 }
 
-/// Tables are listed one by one. Under FOR ALL TABLES, a later table without a key would refuse the application's updates.
+/// Creates each database's publication, with an explicit list of tables. Under FOR ALL TABLES, a later table without a key would
+/// refuse the application's updates.
 pub(super) async fn publish(server: &RunningPostgres) -> Result<(), EngineError> {
     unlink(server).await?;
     for database in databases(server).await? {
@@ -38,7 +39,7 @@ pub(super) async fn publish(server: &RunningPostgres) -> Result<(), EngineError>
         if session.texts(&format!("SELECT '' WHERE has_database_privilege('{REPLICATION_ROLE}', current_database(), 'CONNECT')")).await?.is_empty() {
             session.run(&format!("GRANT CONNECT ON DATABASE {} TO {REPLICATION_ROLE}", identifier(&database))).await?;
         }
-        // A new slot waits for the open transactions.
+        // Disable timeouts: creating a logical slot waits for all open transactions.
         session
             .run(&format!(
                 "SET statement_timeout = 0; SET lock_timeout = 0; CREATE PUBLICATION {NAME}"
@@ -80,14 +81,14 @@ pub(super) async fn subscribe(
         "pg_subscription s WHERE subname = '{NAME}' AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())"
     );
     for database in databases(server).await? {
-        // Later values win. An apply worker may be silent for longer than a standby.
+        // Append overrides that disable the timeouts: a logical apply worker may be silent for longer than a physical standby.
         let conninfo = literal(&format!(
             "{} dbname={} tcp_user_timeout=0 options='-c wal_sender_timeout=0'",
             upstream.conninfo(),
             quote(&database)
         ));
         let session = Session::open(server, &database).await?;
-        // The copy has the blue side's publication until it has subscribed.
+        // If the green copy still has the blue side's publication, this database has not subscribed yet.
         if !session
             .texts(&format!(
                 "SELECT '' FROM pg_publication WHERE pubname = '{NAME}'"
@@ -130,7 +131,7 @@ async fn demotion(session: &Session, subscription: &str) -> Result<String, Engin
         UNION ALL SELECT DISTINCT format('GRANT %I TO {NAME};', pg_get_userbyid(relowner)) FROM {RELATIONS} AND relowner IN (SELECT oid FROM pg_roles WHERE NOT rolsuper AND rolname !~ '^pg_')
         ORDER BY 1"
     );
-    // ALTER SUBSCRIPTION takes only a superuser.
+    // Update the catalog directly: ALTER SUBSCRIPTION accepts only a superuser as the new owner.
     Ok(format!(
         "{} UPDATE pg_subscription SET subowner = to_regrole('{NAME}') WHERE oid = (SELECT s.oid FROM {subscription})",
         session.texts(&grants).await?.concat()

@@ -11,7 +11,8 @@ use crate::{ADMIN_DATABASE, RunningPostgres};
 
 pub(super) const DOING: &str = "replicate between blue and green";
 
-/// A switchover's pause waits for these sessions, and they count towards `max_connections`.
+/// Databases processed concurrently. More would shorten a switchover's write pause, but each session counts towards
+/// `max_connections`.
 const DATABASES_AT_ONCE: usize = 4;
 /// The users' relations, as `c`. With the administrator's search path, `regclass` prints their schemas.
 pub(super) const RELATIONS: &str = "pg_class c WHERE c.oid >= 16384 AND c.relpersistence <> 't' AND c.relnamespace::regnamespace::text <> 'information_schema'";
@@ -49,7 +50,7 @@ impl Session {
     }
 }
 
-/// The first column, without NULLs.
+/// Runs a query, and returns the non-NULL values of its first column.
 pub(super) async fn texts(client: &Client, sql: &str) -> Result<Vec<String>, EngineError> {
     Ok(client
         .query(sql, &[])
@@ -60,7 +61,7 @@ pub(super) async fn texts(client: &Client, sql: &str) -> Result<Vec<String>, Eng
         .collect())
 }
 
-/// A session in `template1` would make CREATE DATABASE wait.
+/// Lists the users' databases. `template1` is skipped, since a session there would block CREATE DATABASE.
 pub(super) async fn databases(server: &RunningPostgres) -> Result<Vec<String>, EngineError> {
     let sql = format!(
         "SELECT datname::text FROM pg_database WHERE datallowconn AND datconnlimit <> -2 AND datname NOT IN ('template1', '{ADMIN_DATABASE}') ORDER BY 1"
@@ -68,7 +69,7 @@ pub(super) async fn databases(server: &RunningPostgres) -> Result<Vec<String>, E
     texts(&*server.admin().await?, &sql).await
 }
 
-/// Each database's name, with its answer.
+/// Runs a query in every user database, and returns each one's name and result.
 pub(super) async fn query_each_database(
     server: &RunningPostgres,
     sql: &str,

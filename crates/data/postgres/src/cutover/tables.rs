@@ -10,7 +10,7 @@ use crate::checksums::SESSION;
 use crate::error::sql_error;
 use crate::roles::literal;
 
-/// Materialized views come last, in the order of their creation: one may read another.
+/// Lists the users' tables. Materialized views come last, in the order of their creation: one may read another.
 pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<TableSpec>, EngineError> {
     let sql = format!(
         "SELECT c.oid::regclass::text, ARRAY(SELECT quote_ident(attname) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum),
@@ -38,7 +38,8 @@ pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<TableSpec>, Eng
     Ok(tables)
 }
 
-/// The wait ends before an application's deadlock check. Its own early check cancels an autovacuum.
+/// Blocks writes to a table with a SHARE lock; none if the table is busy. The lock wait ends before an application's deadlock
+/// check, and our short `deadlock_timeout` cancels a blocking autovacuum.
 pub(super) async fn hold_writes(
     server: &RunningPostgres,
     table: &TableSpec,
@@ -94,7 +95,8 @@ pub(super) async fn snapshot(
     }))
 }
 
-/// The server runs the view's query as its owner. Its functions may rely on the usual search path.
+/// Refreshes a materialized view under the default search path, which its functions may need. That is safe, since the query runs
+/// as the view's owner.
 pub(super) async fn refresh(server: &RunningPostgres, view: &TableSpec) -> Result<(), EngineError> {
     let session = Session::open(server, &view.database).await?;
     session.run(&format!("SET statement_timeout = 0; SET search_path = \"$user\", public; REFRESH MATERIALIZED VIEW {}", view.name)).await

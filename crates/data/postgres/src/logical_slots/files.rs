@@ -43,7 +43,7 @@ pub(super) fn first_snapshot(
     Ok(Some(SnapshotFile { name, hex }))
 }
 
-/// The files that tell where rewrites of catalogs have moved rows, from this position on.
+/// Lists the logical rewrite mapping files from this WAL position on. They record where catalog rewrites moved rows.
 pub(super) fn mappings_from(
     paths: &MemberPaths,
     from: WalPosition,
@@ -54,7 +54,7 @@ pub(super) fn mappings_from(
         .collect())
 }
 
-/// The names of the log's files that lie within these positions and are not there. The end is the first byte that is not needed.
+/// Lists the WAL segments of this range that are missing on disk. The range's end is exclusive.
 pub(super) fn missing_segments(
     paths: &MemberPaths,
     within: &Range<WalPosition>,
@@ -89,12 +89,13 @@ fn newest_ancestry(folder: &Path, names: &BTreeSet<String>) -> Result<Ancestry, 
     })
 }
 
-/// Removes the log hold of a stopped server. With it, a server does not start at a lower `wal_level`.
+/// Removes a stopped server's WAL-retaining slot, which would keep it from starting at a lower `wal_level`.
 pub(crate) fn remove_log_hold(paths: &MemberPaths) -> Result<(), EngineError> {
     remove_slot(paths, LOG_HOLD)
 }
 
-/// Removes the slots that a stopped server has from its time as the primary. They would keep log for ever, and come back.
+/// Removes the slots that a stopped server has from its time as the primary. They would retain WAL forever, and reappear at a
+/// later promotion.
 pub(crate) fn remove_stale_slots(paths: &MemberPaths) -> Result<(), EngineError> {
     if MemberMarker::read(paths)?.is_none_or(|marker| marker.role != MemberRole::Primary) {
         return Ok(());
@@ -104,7 +105,7 @@ pub(crate) fn remove_stale_slots(paths: &MemberPaths) -> Result<(), EngineError>
 }
 
 fn remove_slot(paths: &MemberPaths, name: &str) -> Result<(), EngineError> {
-    // As the server does it: it does not start with half a slot, but clears away a folder of such a name.
+    // Rename to `.tmp` first, as PostgreSQL does. A half-deleted slot would block its start, but it cleans up `.tmp` folders.
     let condemned = slot_folder(paths, &format!("{name}.tmp"));
     let removed = match fs::rename(slot_folder(paths, name), &condemned) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

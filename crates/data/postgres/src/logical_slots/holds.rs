@@ -7,9 +7,9 @@ use tokio_postgres::Client;
 use crate::probe::{ask, drop_slot, get, slots};
 use crate::roles::run;
 
-/// Keeps `VACUUM` from removing catalog rows that the record needs. A primary has it.
+/// The primary's slot that keeps `VACUUM` from removing catalog rows that the recorded logical slots need.
 pub(super) const CATALOG_HOLD: &str = "rds_failover_catalog";
-/// Keeps the log and the files in `pg_logical` that the record needs. A standby has it.
+/// The standby's slot that retains the WAL and `pg_logical` files that the recorded logical slots need.
 pub(super) const LOG_HOLD: &str = "rds_failover_log";
 
 /// A transaction id, which wraps around.
@@ -44,7 +44,7 @@ pub(super) async fn held_catalog(admin: &Client) -> Result<Option<Xid>, EngineEr
     rows.first().map(|row| get(row, 0).map(Xid)).transpose()
 }
 
-/// Moves the catalog hold, or drops it.
+/// Sets the oldest transaction whose catalog rows the hold slot retains. `None` drops the slot.
 pub(super) async fn hold_catalog(admin: &Client, from: Option<Xid>) -> Result<(), EngineError> {
     let Some(Xid(from)) = from else {
         return drop_slot(admin, CATALOG_HOLD).await;
@@ -53,7 +53,7 @@ pub(super) async fn hold_catalog(admin: &Client, from: Option<Xid>) -> Result<()
     run(admin, "keep catalog rows for logical slots", &command).await
 }
 
-/// Moves the log hold, or drops it.
+/// Sets the position from which the hold slot retains WAL. `None` drops the slot.
 pub(super) async fn hold_log(admin: &Client, from: Option<WalPosition>) -> Result<(), EngineError> {
     let present = slots(admin).await?;
     if let Some(hold) = present.iter().find(|slot| slot.name == LOG_HOLD) {

@@ -8,7 +8,7 @@ use super::holds::Xid;
 use crate::probe::{ask, get};
 use crate::roles::{literal, run};
 
-/// The number is the format's version. Another format gets another table.
+/// The table that records the logical slots. Its suffix is the format version: a new format gets a new table.
 const TABLE: &str = "public.logical_slots_1";
 
 /// A snapshot of all logical slots of a primary.
@@ -23,7 +23,7 @@ pub(super) struct SlotRecord {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct RecordedSlot {
     pub(super) name: String,
-    /// The error says why the slot cannot be carried.
+    /// The data for recreating the slot, or why it cannot survive a failover.
     pub(super) copy: Result<SlotCopy, String>,
 }
 
@@ -37,7 +37,8 @@ pub(super) struct SlotCopy {
     pub(super) confirmed: WalPosition,
     /// Its state file in hex, for its plugin and options. The positions in there may be older.
     pub(super) state: String,
-    /// Without it, decoding from `restart` would pass over the transactions that were running there.
+    /// The slot's serialized decoding snapshot. Without it, decoding from `restart` would skip the transactions that were running
+    /// there.
     pub(super) snapshot: Option<SnapshotFile>,
     /// The files in `pg_logical/mappings` that it needs. A standby writes them itself, from the log.
     pub(super) mappings: Vec<String>,
@@ -61,7 +62,7 @@ impl SlotRecord {
         copies(&self.slots).map(|copy| copy.restart).min()
     }
 
-    /// The record that a server has.
+    /// Reads the server's record of logical slots, if it has one.
     pub(super) async fn read(admin: &Client) -> Result<Option<SlotRecord>, EngineError> {
         const DOING: &str = "read the record of logical slots";
         if !has_table(admin).await? {

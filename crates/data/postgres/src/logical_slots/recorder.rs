@@ -14,11 +14,11 @@ use super::record::{RecordedSlot, SlotCopy, SlotRecord, copies};
 use crate::probe::{ask, get, position};
 use crate::running::RunningPostgres;
 
-/// How often the progress of consumers is recorded. They may get the changes of this time again after a failover.
+/// Interval for recording the slots' progress. After a failover, consumers may receive this much of the changes again.
 const RECORD_EVERY: Duration = Duration::from_secs(2);
 /// How often the slots are read in one round while they keep moving.
 const TRIES_MAX: u32 = 5;
-/// The file with which backends ask for a record (`module/slot_changes.c`).
+/// The file that backends create to have the logical slots recorded at once (`module/slot_changes.c`).
 const REQUEST: &str = "pg_stat_tmp/quorate_slots";
 
 /// Records the logical slots of one run of a server that takes writes.
@@ -55,7 +55,7 @@ impl SlotRecorder {
     ) -> Result<(), EngineError> {
         let admin = server.admin().await?;
         if self.is_logical.is_none() {
-            // It is left from the server's time as a standby.
+            // Drop the WAL-retaining slot left from the server's time as a standby.
             hold_log(&admin, None).await?;
             self.is_logical = Some(logs_logically(&admin).await?);
         }
@@ -101,7 +101,7 @@ impl SlotRecorder {
                 None => SlotRecord::remove(admin).await?,
             }
         }
-        // Only now: whatever `VACUUM` removes next lies behind the record in the log.
+        // Advance the catalog hold only after the record is committed, so that `VACUUM`'s removals follow the record in the WAL.
         let needed = record
             .as_ref()
             .and_then(|record| oldest_xmin(&record.slots));
@@ -117,11 +117,12 @@ impl SlotRecorder {
     }
 }
 
-/// Takes the backends' request, so that later ones make another. Its removal lets them go on.
+/// Claims the backends' request file by renaming it, so that later requests create a new one. Deleting the returned file releases
+/// the waiting backends.
 fn take_request(server: &RunningPostgres) -> io::Result<Option<PathBuf>> {
     let request = server.paths().data().join(REQUEST);
     let taken = request.with_extension("taken");
-    // One from a round that failed comes first.
+    // A request that a failed round had claimed is served first.
     if taken.try_exists()? {
         return Ok(Some(taken));
     }
@@ -137,7 +138,7 @@ fn oldest_xmin(slots: &[RecordedSlot]) -> Option<Xid> {
         .reduce(Xid::older)
 }
 
-/// The slots with their files, covered by the catalog hold.
+/// Captures the logical slots and their files, with their catalog rows protected by the hold slot.
 ///
 /// Until the hold is set and the files are read, only the slot itself keeps what it needs. So it must not have moved meanwhile.
 async fn capture(

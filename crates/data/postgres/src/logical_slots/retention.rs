@@ -25,7 +25,7 @@ const FILE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Keeps a standby able to take over its primary's logical slots. Dropping it ends a fetch.
 #[derive(Debug, Default)]
 pub struct SlotRetention {
-    /// At most one. It runs beside the rounds: a primary that hangs must not delay the promotion.
+    /// The WAL fetch in progress, if any. It runs in the background, so that a hung primary cannot delay a promotion.
     fetch: JoinSet<Result<(), EngineError>>,
     fetched_at: Option<Instant>,
 }
@@ -57,7 +57,7 @@ impl SlotRetention {
             && self.fetch.is_empty()
             && !rests
         {
-            // Recovery and the stream write to no file before the last checkpoint's. Any other must not be replaced.
+            // Fetch only segments before the last checkpoint's. Recovery and streaming may still write to later ones.
             let settled = segment_start(last_redo(&admin).await?.unwrap_or_default());
             let missing = missing_segments(server.paths(), &(needed..settled))?;
             if !missing.is_empty() {

@@ -13,7 +13,7 @@ use crate::probe::{ask, drop_slot, get, position, server_state};
 use crate::roles::run;
 use crate::running::RunningPostgres;
 
-/// A promotion under way. Both of its steps can be done again.
+/// The transfer of logical slots to a standby that is being promoted. Both of its steps are idempotent.
 #[derive(Debug)]
 pub struct SlotTakeover {
     /// Why no slot can be carried, if so.
@@ -39,11 +39,12 @@ pub struct LostSlot {
 }
 
 impl SlotTakeover {
-    /// Comes before the promotion, which lets `VACUUM` and checkpoints run. A failure costs the slots, not the promotion.
+    /// Retains what the logical slots need, before the promotion lets `VACUUM` and checkpoints run. A failure loses the slots,
+    /// but does not block the promotion.
     pub async fn prepare(server: &RunningPostgres) -> SlotTakeover {
         let mut held = hold_everything(server).await;
         if let Err(error) = &held {
-            // A standby cancels a query that is in the way of its replay.
+            // Retry once: a standby may cancel a query because of a recovery conflict.
             tracing::warn!(%error, "the standby tries once more to keep what logical slots need");
             held = hold_everything(server).await;
         }
@@ -65,7 +66,7 @@ impl SlotTakeover {
     ) -> Result<CarriedSlots, EngineError> {
         let admin = server.admin().await?;
         let record = match SlotRecord::read(&admin).await {
-            // No second try would read it, and the instance must serve.
+            // Give up on an unparsable record: a retry would fail too, and the instance must come up.
             Err(error @ EngineError::Unexpected { .. }) => {
                 tracing::warn!(%error, "the record of logical slots is unreadable");
                 None
@@ -80,7 +81,7 @@ impl SlotTakeover {
         };
         let mut lost = Vec::new();
         for slot in record.slots {
-            // An earlier try may have created it, or PostgreSQL's own synchronization of slots.
+            // Drop an existing slot of this name, left by an earlier attempt or by PostgreSQL's own slot synchronization.
             drop_slot(&admin, &slot.name).await?;
             let why = match (&slot.copy, &self.obstacle) {
                 (Err(why), _) | (_, Some(why)) => why.clone(),
@@ -100,7 +101,8 @@ impl SlotTakeover {
     }
 }
 
-/// Keeps all that the last record can need, though that record may not be replayed yet. Answers the obstacle, if there is one.
+/// Retains all WAL and catalog rows that the latest slot record may need, even if it is not replayed yet. Returns why the slots
+/// cannot be carried, if so.
 async fn hold_everything(server: &RunningPostgres) -> Result<Option<&'static str>, EngineError> {
     const QUERY: &str = "SELECT oldest_xid::text::oid, redo_lsn::text, pg_is_in_recovery() FROM pg_control_checkpoint()";
     let admin = server.admin().await?;
@@ -113,7 +115,7 @@ async fn hold_everything(server: &RunningPostgres) -> Result<Option<&'static str
     let checkpoint = admin.query_one(QUERY, &[]).await;
     let checkpoint = checkpoint.map_err(sql_error("ask for the last checkpoint"))?;
     if !get::<bool>(&checkpoint, 2)? {
-        // An earlier try has promoted it.
+        // An earlier attempt has already promoted the server.
         let is_held = slot_folder(server.paths(), CATALOG_HOLD).exists();
         return Ok((!is_held).then_some("the new primary has not kept its catalog rows"));
     }

@@ -57,7 +57,8 @@ impl OldPrograms {
             let script = loader.script(&within(&earlier, &old.program(name)));
             write_program(&bin.join(name), script.as_bytes(), account).map_err(failed())?;
         }
-        // It takes the server that lies beside it, and asks that for its version.
+        // Copy `pg_ctl` next to a wrapper script for `postgres`: it runs the server in its own folder, and checks that server's
+        // version.
         let control = old.program("pg_ctl");
         let control = old.place().read(&control).map_err(failed())?;
         write_program(&own.join("pg_ctl"), &control, account).map_err(failed())?;
@@ -81,7 +82,7 @@ impl Loader {
         let server = place.read(&old.program("postgres"))?;
         let named = interpreter(&server)
             .ok_or_else(|| io::Error::other("the server's program does not name its loader"))?;
-        // Links inside may begin at the root's own top.
+        // Resolve symlinks within the old root, since absolute ones refer to its top folder.
         let program = within(earlier, &place.resolve(&named)?);
         let prefix = old.bin().parent().unwrap_or(Path::new("/"));
         let mut folders = vec![prefix.join("lib")];
@@ -117,7 +118,7 @@ impl Loader {
     }
 }
 
-/// Where a path of the earlier root is seen.
+/// Maps a path inside the old version's root to the place where that root is mounted.
 fn within(earlier: &Path, inside: &Path) -> PathBuf {
     earlier.join(inside.strip_prefix("/").unwrap_or(inside))
 }
@@ -130,8 +131,7 @@ fn write_program(path: &Path, bytes: &[u8], account: &EngineAccount) -> io::Resu
     durable::write_whole(path, bytes, 0o500, account)
 }
 
-/// The loader that a program names: the text of its segment `PT_INTERP`. Programs of 64 bits, lowest byte first, as all are
-/// that run here.
+/// Reads a program's dynamic loader from its `PT_INTERP` segment. Only 64-bit little-endian ELF is supported.
 fn interpreter(program: &[u8]) -> Option<PathBuf> {
     const PT_INTERP: u64 = 3;
     let number = |at: usize, bytes: usize| {
@@ -173,7 +173,7 @@ mod tests {
     #[test]
     fn a_program_is_started_with_the_libraries_of_its_own_root() {
         let found = find_postgres(&[]).expect("PostgreSQL must be installed to run these tests");
-        // Seen at its own place, it runs without any mount.
+        // With `/` as the old root, the loader script runs without any mount.
         let loader = Loader::of(&found[0], Path::new("/")).unwrap();
         let folder = tempfile::tempdir().unwrap();
         let script = folder.path().join("it's postgres");

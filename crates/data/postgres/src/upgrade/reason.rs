@@ -9,7 +9,7 @@ const FILE_LINES_MAX: usize = 5;
 /// replaces the name.
 pub(super) fn refusal(said: &str, read: impl Fn(&Path) -> Option<String>) -> String {
     let lines: Vec<&str> = said.lines().map(str::trim).collect();
-    // Each step has a line, which ends with how it went.
+    // `pg_upgrade` prints one line for each step, which ends with the step's result.
     let is_step = |line: &str| {
         let ends = [" ok", " fatal", "*failure*"];
         ends.iter().any(|end| line.ends_with(end)) || line.contains(" failed check: ")
@@ -17,7 +17,7 @@ pub(super) fn refusal(said: &str, read: impl Fn(&Path) -> Option<String>) -> Str
     let Some(failed) = lines.iter().rposition(|line| is_step(line)) else {
         return said.trim().to_owned();
     };
-    // Of a log only the end matters.
+    // If the output names a log file, report only that log's last error.
     let logs = lines[failed + 1..]
         .iter()
         .filter_map(|line| line.split('"').nth(1));
@@ -30,7 +30,7 @@ pub(super) fn refusal(said: &str, read: impl Fn(&Path) -> Option<String>) -> Str
         let file = Path::new(line);
         let details = file.is_absolute().then(|| read(file)).flatten();
         match details {
-            // A step that ended before it said how it went has no end.
+            // Skip noise, including the "Checking" line of a step that died before printing its result.
             _ if line.is_empty()
                 || line.starts_with("Checking ")
                 || *line == "Failure, exiting" => {}

@@ -9,7 +9,8 @@ use crate::roles::{grant_predefined, identifier, literal, run};
 use crate::running::RunningPostgres;
 use crate::{ADMIN_DATABASE, locales};
 
-/// Another C library sorts by our locales as the one before did, and PostgreSQL cannot know. Each connection would be warned.
+/// SQL that refreshes collation versions, to prevent a warning on each connection. Our bundled locales sort alike under every C
+/// library, but PostgreSQL cannot know that.
 const REFRESH_COLLATIONS: &str = "
     DO $do$ DECLARE name text; BEGIN
         FOR name IN SELECT datname FROM pg_database
@@ -34,7 +35,8 @@ pub async fn renew_roles(
 ) -> Result<(), EngineError> {
     let admin = server.admin().await?;
     run(&admin, "renew the roles", &grant_predefined(version)).await?;
-    // The note that says what the databases have came with them, and what lies in `pg_catalog` did not: see `keep_up`.
+    // Clear the migration marker, so that `keep_up` runs again. `pg_upgrade` keeps that comment, but not our objects in
+    // `pg_catalog`.
     let forget = format!("COMMENT ON DATABASE {ADMIN_DATABASE} IS NULL");
     run(&admin, "have the databases looked after", &forget).await?;
     if locales::are_used(&server.paths().data()) {
@@ -43,7 +45,7 @@ pub async fn renew_roles(
     if version.major < 16 {
         return Ok(());
     }
-    // A role that the master user is itself a member of in a circle stays as it is.
+    // Skip roles for which the grant would create a membership cycle.
     let sql = format!(
         "DO $do$ DECLARE role record; BEGIN
              FOR role IN SELECT r.rolname, m.roleid IS NOT NULL AS is_member

@@ -34,7 +34,8 @@ pub struct PostgresUpgrade {
 }
 
 impl PostgresUpgrade {
-    /// From the data at `paths`, which `old` runs, to `place` for `new`. See [`MemberPaths::prepare_upgrade`].
+    /// Describes an upgrade of the data at `paths` from the installation `old` to `new`, into `place`. See
+    /// [`MemberPaths::prepare_upgrade`].
     #[must_use]
     pub fn new(
         old: PostgresHost,
@@ -56,7 +57,7 @@ impl PostgresUpgrade {
     /// [`EngineError::ExitedEarly`] when that server does not start; those of [`PostgresTools::initdb`].
     pub async fn prepare(&self, config: PostgresConfig) -> Result<(), EngineError> {
         let tools = PostgresTools::new(self.new.clone(), self.place.clone());
-        // `pg_upgrade` refuses another size.
+        // Use the old WAL segment size: `pg_upgrade` refuses a different one.
         let old = PostgresTools::new(self.old.clone(), self.paths.clone())
             .controldata()
             .await?;
@@ -70,7 +71,8 @@ impl PostgresUpgrade {
             }
         }
         running.stop(StopMode::Fast, EMPTY_WAIT).await?;
-        // Users' libraries are loaded, as some cannot be later. Of ours only `module/upgrade.c` is at work there.
+        // Keep users' preload libraries for the upgrade, since some cannot be loaded later. Of our own code, only
+        // `module/upgrade.c` is needed.
         let modules = Modules {
             commit_guard: None,
             ..Modules::provide(&self.new, &self.place).await
@@ -86,7 +88,7 @@ impl PostgresUpgrade {
         refuse_logical_slots(server).await?;
         self.run(&self.place, |old| self.pg_upgrade(old, &["--check"]))
             .await?;
-        // That check misses whatever only fails as the schema is restored.
+        // Also rehearse restoring the schema: `pg_upgrade --check` misses errors that only appear then.
         let port = server.config().await.listen.port();
         self.run(&self.place, |_| self.rehearsal(port)).await
     }
@@ -102,7 +104,7 @@ impl PostgresUpgrade {
             token_logins: TokenLogins::Off,
             ..config
         };
-        // Its servers run among another version's libraries, and for the tool alone.
+        // The old server preloads nothing: it serves only `pg_upgrade`, and runs among the new version's libraries.
         config.parameters.remove(PRELOAD);
         let account = &self.old.account;
         self.paths.clear(account).await?;
@@ -131,7 +133,7 @@ impl PostgresUpgrade {
         let mut command = ["/bin/sh", "-c", include_str!("rehearse.sh"), "rehearse"]
             .map(OsString::from)
             .to_vec();
-        // Beside the data, so outside a cluster's volume.
+        // Put the rehearsal's copy beside the data folder, which keeps it off an Aurora cluster's volume.
         let copy = self.paths.root().join("rehearsal");
         command.extend(
             [
@@ -163,7 +165,7 @@ impl PostgresUpgrade {
         let mut programs = OldPrograms::provide(old, new, place.root(), account, &shown)?;
         // PostgreSQL takes a server that it cannot signal for dead, and would start a second one on its data.
         programs.view.signals_server = locked != paths;
-        // Both servers find the locales by it.
+        // This command prefix lets both the old and the new server find the bundled locales.
         let mut command = match [paths, place]
             .into_iter()
             .find(|of| locales::are_used(&of.data()))

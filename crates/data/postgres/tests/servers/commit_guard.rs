@@ -143,7 +143,7 @@ async fn a_cancelled_commit_is_acknowledged_when_the_standby_has_it() {
     let output = pair.cancelled_while_waiting(&finish).await;
     assert_eq!(stdout(&output), "COMMIT PREPARED");
 
-    // One that timed out in the wait goes on to tell so, after the standby has the commit.
+    // A statement that times out during the wait reports that only after the standby has the commit.
     pair.run(&["CREATE PROCEDURE twice() LANGUAGE plpgsql AS
         $$ BEGIN INSERT INTO t VALUES (4); COMMIT; INSERT INTO t VALUES (5); END $$"])
         .await;
@@ -214,7 +214,7 @@ async fn no_cancel_of_a_storm_meets_a_commit() {
     let session = tokio::task::spawn_blocking(move || command.output().unwrap());
     let pid = pair.waiter().await;
     eventually("the storm passes", READY, || {
-        // The last one may find the backend gone.
+        // The last signal may find the backend gone.
         let _ = kill(pid, Signal::SIGINT);
         session.is_finished()
     })
@@ -237,6 +237,6 @@ async fn a_node_that_cannot_build_the_module_serves_without_it() {
     pair.second.signal_all(Signal::SIGSTOP);
     let session = pair.session(&["INSERT INTO t VALUES (1)"]);
     pair.cancel_as_administrator(pair.waiter().await).await;
-    // This is what the module is for.
+    // Without the module, the client hears of a commit that the standby lacks.
     assert!(heard(&session.await.unwrap()).contains(BETRAYAL));
 }

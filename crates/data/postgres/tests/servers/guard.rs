@@ -281,7 +281,7 @@ async fn a_terminals_signals_do_not_reach_the_engine() {
     for signal in [Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP] {
         kill(Pid::from_raw(guard), signal).unwrap();
     }
-    // In a session of its own, so Ctrl-C is not even sent.
+    // The engine is in its own process session, so the terminal's Ctrl-C does not reach it.
     let session: i32 = nix::unistd::getsid(Some(Pid::from_raw(guard)))
         .unwrap()
         .as_raw();

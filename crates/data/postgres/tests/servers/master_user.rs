@@ -127,7 +127,7 @@ async fn what_rds_lets_its_master_user_do_goes_through_and_no_more() {
     }
     let told = stdout(&member.psql(&ca, "SHOW rds.extensions"));
     assert!(told.contains("postgres_fdw") && !told.contains("file_fdw"));
-    // One of these is surely not on the host that runs this.
+    // At least one of these extensions is surely not installed on the test host.
     for (name, package) in [("rdkit", "rdkit"), ("tds_fdw", "tds-fdw")] {
         if !told.contains(name) {
             let said = refused(&member, &ca, &format!("CREATE EXTENSION {name}"));

@@ -114,7 +114,7 @@ async fn a_server_reloads_stops_at_once_recovers_and_refuses_a_second_one() {
     assert_eq!(running.process().kill().await, ExitKind::Killed);
     assert!(processes_in(&member.paths.data()).is_empty());
 
-    // Another program on the port is told apart.
+    // A port that another program holds gives its own error.
     let taken = std::net::TcpListener::bind(config.listen).unwrap();
     match member.server.start(config, None, READY).await {
         Err(EngineError::PortInUse { address }) => assert_eq!(address, taken.local_addr().unwrap()),

@@ -21,13 +21,13 @@ pub(crate) const PASSWORD: &str = "secret";
 pub(crate) const VERIFIER: &str = "SCRAM-SHA-256$4096:MDEyMzQ1Njc4OWFiY2RlZg==$bpSY5Ze9NUH+I35LC3gVq+DpBfK46iXBxvhAKqVu9pE=:VpYlBuxyzeCI1KnctrefdljpB1mk3Gp7sBI/t11+NkQ=";
 pub(crate) const DATABASE: &str = "orders";
 
-/// The shared bed, with a PostgreSQL installation.
+/// The shared test fixture, with a PostgreSQL installation.
 pub(crate) struct Bed {
     shared: bed::Bed,
     pub(crate) host: PostgresHost,
 }
 
-/// One member in a bed.
+/// One server's folder and configuration in a test fixture.
 pub(crate) struct Member {
     pub(crate) paths: MemberPaths,
     pub(crate) port: u16,

@@ -22,7 +22,7 @@ use crate::pool::Lease;
 pub(super) struct Command {
     pub(super) code: u8,
     pub(super) argument: BytesMut,
-    /// The prepared statement that it names, if that exists.
+    /// The prepared statement that the command names, if that exists.
     pub(super) statement: Option<Arc<Statement>>,
     pub(super) effects: Arc<Effects>,
 }
@@ -65,7 +65,7 @@ impl Command {
     }
 }
 
-/// A lease, and the client's state that only its connection has.
+/// A borrowed server connection, and the client state that exists only on that connection.
 pub(super) struct Held {
     pub(super) lease: Lease<Connection>,
     pub(super) pin: Option<&'static str>,
@@ -171,7 +171,8 @@ impl Held {
         connection.status = response.status.unwrap_or(connection.status) & SESSION_STATUS;
         self.note(command, &response)?;
         if response.has_failed {
-            // An error may have opened or ended a transaction, and does not say so.
+            // Ping to refresh the status flags: a failed statement may have opened or ended a transaction, and error packets
+            // carry no status.
             self.lease.connection().call(com::PING, b"").await?;
         }
         self.awaits_transaction &= !self.in_transaction();
@@ -188,7 +189,8 @@ impl Held {
             self.awaits_transaction = effects.prepares_transaction
                 || (self.awaits_transaction && !effects.ends_transaction);
         }
-        // The id in the response may be an explicit one, which LAST_INSERT_ID() ignores.
+        // Read `last_insert_id` from the server later. The id in the response may be an explicit value, which LAST_INSERT_ID()
+        // ignores.
         if response.has_insert_id || effects.hides_insert_id {
             self.changed_variables
                 .insert(String::from("last_insert_id"));

@@ -33,9 +33,9 @@ pub(crate) struct Connection {
     pub(super) initial: Variables,
     /// `init_connect` and the proxy's init query, which a reset undoes.
     pub(super) scripts: Vec<Vec<u8>>,
-    /// Whether a client has had it. Any query may leave state, because a view can call a stored function.
+    /// Whether any client has used the connection. Any query may leave state, because a view can call a stored function.
     pub(super) is_used: bool,
-    /// Restores the role of the login, which a procedure can change and a reset does not restore.
+    /// The SQL that restores the login's role. A procedure can change the role, and a connection reset does not undo that.
     pub(super) set_role: Vec<u8>,
     pub(super) prepared: Prepared,
     has_multi_statements: bool,
@@ -153,7 +153,7 @@ impl Pooled for Connection {
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        // Within LOAD DATA LOCAL, the server refuses this packet for its sequence number, or finds the file cut off.
+        // Sending QUIT is safe even during LOAD DATA LOCAL: the server rejects its sequence number, or finds the file truncated.
         self.peer.say_goodbye(&[1, 0, 0, 0, com::QUIT]);
     }
 }
@@ -241,13 +241,13 @@ impl Server for Connection {
     }
 }
 
-/// The server's certificate was verified, so it may have the password itself.
+/// Authenticates to a server. It may send the cleartext password, which is safe because the server's certificate was verified.
 async fn authenticate(peer: &mut Peer, password: &str) -> Result<()> {
     let clear = [password.as_bytes(), b"\0"].concat();
     loop {
         match &*read(peer, LOGIN_BYTES_MAX).await? {
             [OK, ..] => return Ok(()),
-            // `caching_sha2_password` has the account in its cache, or does not.
+            // `caching_sha2_password` reports a hit (3) or a miss (4) in its authentication cache.
             [1, 3] => {}
             [1, 4] => put(peer, &clear),
             [EOF, switch @ ..] => {

@@ -8,7 +8,7 @@ use crate::fields::text;
 use crate::lexer::{END, Lexer, Token, WordBuffer};
 use crate::registry::CLIENT_IDS;
 
-/// More than a server has.
+/// Maximum session variables tracked for one query. No server has this many.
 const VARIABLES_MAX: usize = 1_000;
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -16,16 +16,16 @@ pub(super) struct Effects {
     pub(super) variables: BTreeSet<String>,
     pub(super) changes_database: bool,
     pub(super) pin: Option<&'static str>,
-    /// It leaves state for the next transaction, although the server reports none as open.
+    /// Whether the query leaves state for the next transaction, although the server reports none as open.
     pub(super) prepares_transaction: bool,
-    /// It leaves a count for `FOUND_ROWS()`.
+    /// Whether the query leaves a count for `FOUND_ROWS()`.
     pub(super) counts_rows: bool,
-    /// It may change `LAST_INSERT_ID()`, and its response does not say so.
+    /// Whether the query may change `LAST_INSERT_ID()` without its response showing that.
     pub(super) hides_insert_id: bool,
     pub(super) reads_counts: bool,
     pub(super) reads_warnings: bool,
     pub(super) ends_transaction: bool,
-    /// It may commit even within a transaction, as DDL does.
+    /// Whether the query may commit even within a transaction, as DDL does.
     pub(super) may_commit: bool,
     /// Whether the pool must replace its connections, because idle ones would not see the change.
     pub(super) renews_pool: bool,
@@ -47,7 +47,7 @@ impl Effects {
             }
             let is_call = || lexer.peek() == Token::Symbol(b'(');
             match (token, word) {
-                // The others are `@@name` and `'user'@'host'`.
+                // An `@` starts a user variable, except in `@@name` and `'user'@'host'`.
                 (Token::Symbol(b'@'), _)
                     if previous != token
                         && !matches!(previous, Token::Text(_) | Token::Quoted(_))
@@ -176,7 +176,7 @@ impl Effects {
                 self.add(&["transaction_isolation", "transaction_read_only"]);
             }
             "global" | "persist" | "persist_only" => self.renews_pool = true,
-            // Each response reports it.
+            // `autocommit` needs no tracking: each response's status flags report it.
             "autocommit" => {}
             "names" | "character" | "charset" | "char" | "character_set_connection" => {
                 self.add(&CHARACTER_SET)

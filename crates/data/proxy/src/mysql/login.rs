@@ -138,7 +138,8 @@ impl Handshake {
         }
     }
 
-    /// Clients of MariaDB may lack the one plugin, and those of MySQL 9 the other.
+    /// The authentication plugin to offer. MariaDB's clients may lack `caching_sha2_password`, and MySQL 9's lack
+    /// `mysql_native_password`.
     fn plugin(&self) -> &'static [u8] {
         if self.version.contains("MariaDB") {
             NATIVE
@@ -157,7 +158,7 @@ impl Handshake {
             | BEHAVIOUR
             | Flags::CLIENT_PLUGIN_AUTH_LENENC_CLIENT_DATA
             | Flags::CLIENT_CONNECT_ATTRS;
-        // MariaDB's drivers recognise it by the lack of this flag.
+        // MariaDB's drivers recognize a MariaDB server by the absence of this flag.
         flags.set(Flags::CLIENT_LONG_PASSWORD, self.plugin() == SHA2);
         let flags = flags.bits().to_le_bytes();
         let status = StatusFlags::SERVER_STATUS_AUTOCOMMIT.bits().to_le_bytes();
@@ -181,7 +182,7 @@ impl Handshake {
         read(peer, LOGIN_BYTES_MAX).await
     }
 
-    /// The caller sends the OK.
+    /// Authenticates a client. The caller sends the final OK packet.
     pub(super) async fn authenticate(
         &self,
         shared: &Shared<Connection>,

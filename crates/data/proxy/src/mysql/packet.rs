@@ -63,7 +63,7 @@ pub(super) fn take(peer: &mut Peer, bytes_max: usize) -> Result<Option<BytesMut>
     Ok(Some(packet))
 }
 
-/// Cancel safe.
+/// Reads the next complete packet. Cancel safe.
 pub(super) async fn read(peer: &mut Peer, bytes_max: usize) -> Result<BytesMut> {
     loop {
         if let Some(packet) = take(peer, bytes_max)? {

@@ -16,7 +16,7 @@ pub(super) enum Next {
     Prepared,
     /// A fixed number of packets of any kind.
     Packets(usize),
-    /// The client's file, and then a result.
+    /// The file that the client sends for LOAD DATA LOCAL, followed by a result.
     File,
     Nothing,
 }

@@ -21,7 +21,8 @@ use crate::pool::{Login, Standing};
 use crate::registry::Client;
 use crate::shared::{LOGIN_WITHIN, Server, Shared};
 
-/// A connection stays so long for SHOW WARNINGS or ROW_COUNT(), whose values no other connection can be given.
+/// How long a client keeps its connection for a following SHOW WARNINGS or ROW_COUNT(). Their values cannot be moved to another
+/// connection.
 const LINGER: Duration = Duration::from_millis(20);
 
 struct Session<'a> {
@@ -35,7 +36,8 @@ struct Session<'a> {
     statements: Statements,
     held: Option<Held>,
     last_lease: u64,
-    /// Whether the last lease ended without a query of the proxy's own.
+    /// Whether the last borrowed connection still had this client's warnings and row count, because the proxy ran no query after
+    /// it.
     left_diagnostics: bool,
     /// The response to the next command, after the server was lost between two.
     loss: Option<Failure>,
@@ -102,7 +104,7 @@ fn refusal(number: u16, message: &str) -> Failure {
 }
 
 impl Session<'_> {
-    /// Starts with no state. The borrow lets the server refuse the user or the database.
+    /// Starts a fresh session. Borrows a connection once, so that the server can reject the user or the database.
     async fn begin(&mut self) -> Result<()> {
         self.statements.clear();
         if let Some(held) = &mut self.held
@@ -256,13 +258,13 @@ impl Session<'_> {
             self.release().await;
         }
         if command.code == com::LONG_DATA && (self.loss.is_some() || command.statement.is_none()) {
-            // It has no response. The EXECUTE gets the error.
+            // A long data command has no response, so the error is reported at the following EXECUTE.
             return Ok(());
         }
         self.loss.take().map_or(Ok(()), Err)?;
         let outcome = match (command.code, command.effects.kills) {
             (_, Some((id, is_query))) => Box::pin(self.kill(id, is_query)).await,
-            // A pool's health checks must not keep a serverless cluster awake.
+            // Answer pings without a server: a client pool's health checks must not keep a serverless cluster awake.
             (com::PING, _) if self.held.is_none() => Ok(()),
             (com::EXECUTE | com::RESET | com::FETCH, _) if command.statement.is_none() => {
                 Err(refusal(1243, "Unknown prepared statement handler"))
@@ -345,7 +347,8 @@ impl Session<'_> {
         }
     }
 
-    /// Drivers cancel a query by the id of the greeting, which is the proxy's own. The pool may be full of such queries.
+    /// Handles a KILL for a connection id that the proxy assigned. It uses an unpooled connection, since the queries to kill may
+    /// fill the pool.
     async fn kill(&mut self, id: u32, is_query: bool) -> Result<()> {
         let victim = self
             .shared

@@ -11,7 +11,7 @@ use crate::fields::Fields;
 
 const CLIENT_BYTES_MAX: usize = 64 << 20;
 const OVERHEAD_BYTES: usize = 256;
-/// All connections share the server's `max_prepared_stmt_count`.
+/// Maximum prepared statements kept on one connection. All connections share the server's `max_prepared_stmt_count`.
 const SERVER_STATEMENTS_MAX: usize = 100;
 
 pub(super) struct Statement {
@@ -35,7 +35,8 @@ impl Statements {
         self.by_id.is_empty()
     }
 
-    /// MariaDB's drivers send an EXECUTE right behind its PREPARE, with the id -1.
+    /// Maps the statement id -1 to the last prepared statement. MariaDB's drivers use that id to pipeline an EXECUTE behind its
+    /// PREPARE.
     pub(super) fn resolve(&self, id: u32) -> u32 {
         self.newest.filter(|_| id == u32::MAX).unwrap_or(id)
     }
@@ -107,11 +108,12 @@ impl Connection {
         });
     }
 
-    /// For a change of the database: a statement stays bound to the one in which it was prepared.
+    /// Prepares all of a client's statements before it changes its database, since a statement stays bound to the database where
+    /// it was prepared.
     pub(super) async fn prepare_all(&mut self, statements: &Statements) -> Result<()> {
         for (statement, _) in statements.by_id.values() {
             match self.id_of(statement).await {
-                // Its table may be gone, which must not fail the change.
+                // A statement's table may have been dropped. That must not fail the change of database.
                 Err(refusal @ Failure::Server { .. }) if !refusal.is_server_away() => {}
                 other => _ = other?,
             }

@@ -22,7 +22,7 @@ pub(super) const CHARACTER_SET: [&str; 3] = [
 impl Connection {
     /// Reads session variables. The names must have only letters, digits and underscores.
     pub(super) async fn read_variables(&mut self, names: &BTreeSet<String>) -> Result<Variables> {
-        // MariaDB got MySQL's names for these two in 11.1.
+        // Before 11.1, MariaDB calls the two `transaction_` variables `tx_isolation` and `tx_read_only`.
         let own_name = |name: &String| match name.strip_prefix("transaction_") {
             Some(rest @ ("isolation" | "read_only")) if self.is_mariadb => format!("tx_{rest}"),
             _ => name.clone(),

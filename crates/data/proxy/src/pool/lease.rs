@@ -43,7 +43,7 @@ impl ServerWatch {
         found.map_or(Standing::Gone, |(_, standing)| standing)
     }
 
-    /// Returns once the standing is this one or worse.
+    /// Waits until the server's status in the route is `standing` or worse.
     pub(crate) async fn falls_to(&mut self, standing: Standing) {
         while self.standing() < standing && self.route.changed().await.is_ok() {}
     }
@@ -124,7 +124,7 @@ impl<C: Pooled> Lease<C> {
             .expect("sessions get only connected leases")
     }
 
-    /// Counts and logs a change of the pin.
+    /// Sets or clears the reason why the connection is pinned to its client, and counts and logs the change.
     pub(crate) fn set_pin(&mut self, reason: Option<&str>) {
         if std::mem::replace(&mut self.is_pinned, reason.is_some()) == reason.is_some() {
             return;

@@ -111,7 +111,7 @@ impl<C: Pooled> Pool<C> {
             }
             state.usage.waited += waiter.since.elapsed();
             let lease = Lease::new(self, &mut state, waiter.login, grant);
-            // A lease that nobody receives locks the state as it is dropped.
+            // Unlock before sending: if the waiter is gone, the lease is dropped here, and its destructor takes the same lock.
             drop(state);
             drop(waiter.reply.send(lease));
         }

@@ -7,17 +7,17 @@ use std::time::{Duration, Instant};
 
 use crate::config::Config;
 
-/// More logins at once only slow down a server that has just taken over.
+/// Maximum concurrent logins. More would only slow down a newly promoted server.
 const CONNECTING_MAX: usize = 4;
-/// A client may overtake those that came so little earlier, if that saves a login.
+/// A waiting client may overtake others that arrived up to this much earlier, if reusing an idle connection saves a login.
 const OVERTAKE_WITHIN: Duration = Duration::from_millis(100);
 /// Idle connections above the configured share are closed after this time.
 const SURPLUS_TTL: Duration = Duration::from_secs(10);
 /// After a failed login, new connections go to other servers for so long.
 const AVOID_FOR: Duration = Duration::from_secs(5);
-/// Some applications pin in every request.
+/// Minimum interval between log lines for the same pinning reason and user. Some applications pin a connection in every request.
 const LOG_PIN_EVERY: Duration = Duration::from_secs(60);
-/// Left to the server's administration, whatever the share.
+/// Server connections that the pool always leaves free for administration, whatever its configured share.
 const RESERVED_CONNECTIONS: usize = 10;
 
 /// The parts of a login that no later statement can change. Clients with equal ones share connections.
@@ -47,7 +47,7 @@ pub struct Usage {
     pub borrowed: usize,
     /// Connections pinned to a client between its transactions.
     pub pinned: usize,
-    /// The most that may be open; 0 before the first.
+    /// The pool's connection limit; 0 until the first connection has read the server's limit.
     pub allowed: usize,
     /// Borrows since the start.
     pub borrows: u64,
@@ -76,7 +76,7 @@ pub(super) enum Grant<C> {
 }
 
 pub(super) struct State<C, R> {
-    /// The most recently used one is last.
+    /// The idle connections, the most recently used last.
     pub(super) idle: Vec<Idle<C>>,
     pub(super) waiters: VecDeque<Waiter<R>>,
     /// Leases by server, with those that are connecting.

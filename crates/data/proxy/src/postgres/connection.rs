@@ -125,7 +125,7 @@ impl Server for Connection {
         let mut cancel_key = Bytes::new();
         let mut last_row = Bytes::new();
         let mut readies = 0;
-        // One ReadyForQuery ends the login, and one the query.
+        // Expect two ReadyForQuery messages: one for the login, and one for the query that follows it.
         while readies < 2 {
             match read(&mut peer).await? {
                 (b'E', body) => return Err(server_error(&body)),

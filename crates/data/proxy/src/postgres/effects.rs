@@ -12,22 +12,22 @@ const LOOKAHEADS_MAX: usize = 1_000;
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Effects {
-    /// It may add settings or objects to the session.
+    /// Whether the query may add settings or objects to the session.
     pub(super) adds_state: bool,
-    /// It may remove some.
+    /// Whether the query may remove settings or objects from the session.
     pub(super) removes_state: bool,
-    /// It adds state that the server does not list.
+    /// Why the connection must be pinned, if the query adds session state that the server cannot list.
     pub(super) pin: Option<&'static str>,
-    /// Names with a dot, which `pg_settings` lacks.
+    /// The custom settings (names with a dot) that the query sets. `pg_settings` does not list them.
     pub(super) custom_settings: Vec<String>,
     pub(super) deallocates: Vec<Vec<u8>>,
     pub(super) drops_statements: bool,
     pub(super) reads_sequence: bool,
     /// Whether the pool must replace its connections, because idle ones would block the statement or miss its effect.
     pub(super) renews_pool: bool,
-    /// Its first statement opens a transaction block.
+    /// Whether the query's first statement opens a transaction block.
     pub(super) begins: bool,
-    /// One of its statements ends a transaction block.
+    /// Whether one of the query's statements ends a transaction block.
     pub(super) ends: bool,
     lookaheads: usize,
 }

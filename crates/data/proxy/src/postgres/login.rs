@@ -18,17 +18,17 @@ use crate::peer::Peer;
 use crate::pool::Login;
 use crate::shared::Shared;
 
-/// PostgreSQL's own bound.
+/// Maximum size of a startup packet, as in PostgreSQL.
 const STARTUP_BYTES_MAX: usize = 10_000;
 const TLS_HANDSHAKE: u8 = 0x16;
 
 pub(super) struct Startup {
     pub(super) login: Login,
-    /// Kept out of the login, because many clients put their host or process in it.
+    /// The client's `application_name`. It is not part of the pooling key, because many clients put their host or PID in it.
     pub(super) application: String,
 }
 
-/// None for a cancel request.
+/// Handles a client's startup and authentication. None if the client only sent a cancel request.
 pub(super) async fn log_in(
     shared: &Shared<Connection>,
     peer: &mut Peer,
@@ -52,7 +52,7 @@ pub(super) async fn log_in(
             GSS_REQUEST => peer.buffers.output.put_u8(b'N'),
             CANCEL_REQUEST => {
                 cancel(shared, fields.u32_be()?, fields.u32_be()?).await;
-                // libpq takes the end of TLS without its closing alert for a failure.
+                // Close TLS properly: libpq treats a missing close_notify alert as a failure.
                 peer.close().await?;
                 return Ok(None);
             }

@@ -12,7 +12,8 @@ use crate::failure::{Failure, Result};
 use crate::fields::Fields;
 
 const SERVER_STATEMENTS_MAX: usize = 500;
-/// After an error a server discards messages unanswered, so its socket does not bound them.
+/// Maximum outstanding responses. Socket backpressure does not bound them, because after an error the server discards messages
+/// without replying.
 const DUE_MAX: usize = 1_000_000;
 
 impl Attached<'_> {
@@ -57,7 +58,7 @@ impl Attached<'_> {
                     return Ok(());
                 }
             }
-            // The server has no statement of this name, and confirms the Close all the same.
+            // Close can be forwarded as it is: the server has no statement under the client's name, but confirms anyway.
             b'C' => {
                 let is_statement = fields.byte()? == b'S';
                 let name = fields.string()?;
@@ -91,7 +92,7 @@ impl Attached<'_> {
         self.progress.sent_in_batch.clear();
     }
 
-    /// The server ignores the Syncs that reach it during COPY FROM STDIN.
+    /// Ends a COPY FROM STDIN, and stops expecting replies to the Syncs sent during it, which the server ignores.
     fn end_copy(&mut self) {
         let progress = &mut self.progress;
         while progress.is_copying && matches!(progress.due.back(), Some(Due::Sync)) {
@@ -104,12 +105,13 @@ impl Attached<'_> {
     fn prepared(&mut self, name: &[u8], output: &mut BytesMut) -> Result<Option<Arc<Statement>>> {
         let Some(mut statement) = self.session.statements.get(name) else {
             if name.is_empty() {
-                // The server may have the last client's.
+                // Close the unnamed statement, which may be left from the connection's previous client.
                 self.close(name, output);
             }
             return Ok(None);
         };
-        // Under its old digest, other clients would get a statement that was parsed with this one's settings.
+        // The session's settings changed, so compute a new digest. Under the old one, other clients would share a statement
+        // parsed with different settings.
         if statement.settings != self.session.settings {
             statement = Arc::new(Statement::new(
                 name,

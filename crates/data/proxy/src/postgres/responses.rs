@@ -15,7 +15,7 @@ impl Attached<'_> {
     pub(super) fn on_response(&mut self, message: Message<'_>) -> Result<bool> {
         let progress = &mut *self.progress;
         if message.tag == b'E' && matches!(error_field(message.body, b'V'), b"FATAL" | b"PANIC") {
-            // After a shutdown's error, the loss of the connection tells the client more.
+            // Do not forward a shutdown error: the proxy's own error for the lost connection tells the client more.
             progress.is_closed = progress.has_begun && !server_error(message.body).is_server_away();
             return Ok(progress.is_closed);
         }
@@ -58,7 +58,7 @@ impl Attached<'_> {
                 serial,
                 name,
             }) => {
-                // After a SET, the digest no longer tells the settings that it was parsed with.
+                // After a SET, the digest no longer tells the settings that the statement was parsed with.
                 let is_current = serial > self.progress.dropped_at
                     && !self.progress.needs_inspection
                     && !self.progress.has_changed_settings;

@@ -19,7 +19,8 @@ use crate::pool::{Lease, Login, Standing};
 use crate::registry::Client;
 use crate::shared::{LOGIN_WITHIN, Shared};
 
-/// In a drain, a pin gets so long to end. Many are short, such as the held cursor of Django's `iterator()`.
+/// While a server drains, a pinned session gets this long to unpin. Many pins are short, such as the held cursor of Django's
+/// `iterator()`.
 const PIN_GRACE: Duration = Duration::from_millis(300);
 
 pub(super) async fn serve(
@@ -60,7 +61,8 @@ pub(super) async fn serve(
         }
         .begin(is_continued, &mut connection.peer.buffers.output);
         let phase = match run(shared, peer, &mut lease, &mut session, &mut progress).await {
-            // A cancel request, or the last client's `statement_timeout`, has hit the restoration.
+            // A cancel request, or the previous client's `statement_timeout`, interrupted the restoring of this client's
+            // settings.
             Err(failure)
                 if !progress.has_begun
                     && failure.codes().0 == "57014"
@@ -84,7 +86,8 @@ pub(super) async fn serve(
             (Phase::Closed, _) => return Ok(peer.close().await?),
             (Phase::Done, _) | (_, None) => {}
             (_, Some(failure)) => {
-                // Drivers report an error best as the response to a statement. But a listener sends none.
+                // In a transaction, hold the error until the client's next statement, where drivers report it best. Outside one,
+                // send it at once: a LISTEN client may never send any.
                 if progress.in_transaction
                     && !progress.is_awaited()
                     && peer.buffers.input.is_empty()
@@ -206,7 +209,7 @@ async fn run(
     }
 }
 
-/// Tells the other connections of statements that concern them.
+/// Applies a session's pool-wide effects, such as having all pooled connections replaced.
 fn announce_changes(shared: &Shared<Connection>, progress: &mut Progress, phase: Phase) {
     let has_ended = matches!(phase, Phase::Done | Phase::Pinned);
     if std::mem::take(&mut progress.renews_pool)

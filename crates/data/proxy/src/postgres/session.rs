@@ -14,17 +14,17 @@ use super::statements::{Digest, Statement, Statements};
 use crate::failure::{Failure, Result};
 use crate::peer::{Buffers, MESSAGE_BYTES_MAX};
 
-/// Empty names, no parameters and no formats.
+/// The body of a Bind message for the unnamed portal and statement, without parameters or formats.
 const BIND_UNNAMED: [u8; 8] = [0; 8];
-/// An empty name, and no limit on rows.
+/// The body of an Execute message for the unnamed portal, without a row limit.
 const EXECUTE_UNNAMED: [u8; 5] = [0; 5];
 
 /// The state of a server's session, as far as the proxy knows it.
 pub(super) struct ServerState {
     pub(super) init_query: String,
-    /// None if they are unknown.
+    /// The server session's current settings; none if they are unknown.
     pub(super) settings: Option<Arc<Settings>>,
-    /// Whether it has reported a changed setting since its last restoration.
+    /// Whether the server has reported a changed setting since a client's settings were last restored on it.
     pub(super) has_reported_settings: bool,
     /// The server's prepared statements, each with the serial of its Parse.
     pub(super) statements: LruCache<Digest, u64>,
@@ -41,7 +41,7 @@ impl ServerState {
     }
 }
 
-/// The state that outlives a lease.
+/// A client's session state, which persists across the server connections that it borrows.
 #[derive(Default)]
 pub(super) struct Session {
     pub(super) initial: Settings,
@@ -78,7 +78,7 @@ pub(super) fn next_request(input: &mut BytesMut) -> Result<Option<u8>> {
 
 /// A response that the server owes.
 pub(super) enum Due {
-    /// `name` is the client's, if the Parse was.
+    /// The response to a Parse. `name` is the client's statement name; none if the proxy sent the Parse itself.
     Parse {
         statement: Arc<Statement>,
         serial: u64,
@@ -115,12 +115,12 @@ pub(super) enum Phase {
 pub(super) struct Progress {
     pub(super) due: VecDeque<Due>,
     pub(super) has_begun: bool,
-    /// Whether requests wait until the restoration has succeeded.
+    /// Whether the client's requests are held until its settings have been restored on the connection.
     pub(super) awaits_restoration: bool,
     /// Whether the server has reported a change of a setting, be it only for the transaction.
     pub(super) has_changed_settings: bool,
     pub(super) is_closed: bool,
-    /// As of the last ReadyForQuery.
+    /// Whether a transaction was open at the last ReadyForQuery.
     pub(super) in_transaction: bool,
     /// Whether the next statement is certain to be in a transaction block.
     pub(super) in_block: bool,
@@ -131,18 +131,19 @@ pub(super) struct Progress {
     /// The statements that were sent since the last Sync. An error skips their uses too.
     pub(super) sent_in_batch: HashSet<Digest>,
     pub(super) has_unnamed: bool,
-    /// The serial at the last DEALLOCATE ALL.
+    /// The Parse sequence number at the last DEALLOCATE ALL. Statements prepared before it are gone.
     pub(super) dropped_at: u64,
-    /// Statements under the client's names that DEALLOCATE has yet to remove.
+    /// The number of placeholder statements, prepared under the client's names, that DEALLOCATE has yet to remove.
     pub(super) stand_ins: usize,
     pub(super) needs_inspection: bool,
     pub(super) inspected: Settings,
     pub(super) found_pin: Option<String>,
     pub(super) fixed_pin: Option<&'static str>,
-    /// Whether the server may send more than `due` says.
+    /// Whether the server may send responses beyond those that `due` tracks.
     pub(super) is_spoiled: bool,
     pub(super) renews_pool: bool,
-    /// Connections that open before the commit would miss the change too.
+    /// Whether to replace the pool's connections again when the transaction ends. Those opened before the commit would miss its
+    /// change.
     pub(super) renews_pool_at_end: bool,
 }
 
@@ -180,18 +181,21 @@ pub(super) struct Attached<'a> {
 }
 
 impl Attached<'_> {
-    /// `is_continued` says that the connection is new, or that neither has had another lease since their last one together.
+    /// Prepares a borrowed connection for this session, resetting it if needed. `is_continued`: the connection is new, or client
+    /// and connection were last used with each other.
     pub(super) fn begin(&mut self, is_continued: bool, to_server: &mut BytesMut) {
         let server = &mut *self.server;
         let settings = &self.session.settings;
         let has_same_settings = server.settings.as_ref() == Some(settings);
-        // Any query of another client may have left state: a view can call a function.
+        // Skip the reset only if no other client used the connection. Any query may leave state, since a view can call a
+        // function.
         if has_same_settings && is_continued {
             return;
         }
         server.statements.clear();
         let script = server.init_query.clone();
-        // Without a Sync the reset shares the client's packets, so the reports of its changes could not be told from the client's.
+        // Use the cheap reset only if it changes no reported setting. It has no Sync, so its ParameterStatus messages could not
+        // be told from the client's.
         if has_same_settings
             && !server.has_reported_settings
             && script.is_empty()
@@ -205,7 +209,8 @@ impl Attached<'_> {
             }
             return;
         }
-        // A pipelined ROLLBACK would get past a failed restoration, so one that may fail is awaited.
+        // If restoring the settings can fail, wait for its result: the client's pipelined ROLLBACK would clear the failure and
+        // run on.
         self.progress.awaits_restoration = **settings != self.session.initial
             || !script.is_empty()
             || server
@@ -260,7 +265,7 @@ impl Attached<'_> {
             _ if progress.is_closed => false,
             Some(Due::Inspection) => false,
             Some(Due::Restoration) if progress.awaits_restoration => false,
-            // If it fails, the server skips only the first batch.
+            // Pipeline only one batch behind a pending DISCARD: if that fails, the server skips just the first batch.
             Some(Due::Discard) => !matches!(progress.due.back(), Some(Due::Sync | Due::Query)),
             Some(_) => !is_leaving || progress.is_unsynced || progress.is_copying,
             None => self.phase() != Phase::Done,

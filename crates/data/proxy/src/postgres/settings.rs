@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) type Settings = BTreeMap<String, String>;
 
 pub(super) const APPLICATION_NAME: &str = "application_name";
-/// In the inspection's rows, the name of a reason to pin.
+/// The pseudo setting name under which the session inspection query returns a reason to pin the connection.
 pub(super) const PIN: &str = "";
 
 /// `DISCARD ALL`, in a form that a transaction block allows.
@@ -52,7 +52,8 @@ pub(super) fn inspection(custom: &BTreeSet<String>) -> String {
     )
 }
 
-/// A cheaper restoration, for a session that has at most a name. Its statements leave no transaction open, even without a Sync.
+/// The statements of a cheap connection reset, for a session that sets at most `application_name`. They leave no transaction
+/// open, even without a Sync.
 pub(super) fn discard(settings: &Settings) -> Option<Vec<String>> {
     let mut statements = vec!["DISCARD ALL".to_owned()];
     for (name, value) in settings {
@@ -71,7 +72,8 @@ pub(super) fn discard(settings: &Settings) -> Option<Vec<String>> {
 /// The SQL that gives a connection a session's settings. If it fails, its transaction stays aborted, so the statements that are
 /// pipelined behind it fail too.
 pub(super) fn restoration(after_reset: &str, settings: &Settings) -> String {
-    // The role may lack the permission for other settings, and a timeout may be too short for them.
+    // Set `role` and `statement_timeout` last: the role may not be allowed to set the others, and the timeout may be too short
+    // for them.
     let mut ordered = Vec::from_iter(settings);
     ordered.sort_by_key(|(name, _)| {
         ["role", "statement_timeout"]

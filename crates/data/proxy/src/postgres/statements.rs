@@ -16,7 +16,7 @@ const OVERHEAD_BYTES: usize = 256;
 
 pub(super) type Digest = [u8; 32];
 
-/// Orders all Parse messages of the process.
+/// The next process-wide sequence number, which orders all Parse messages.
 pub(super) fn next_serial() -> u64 {
     static NEXT: AtomicU64 = AtomicU64::new(1);
     NEXT.fetch_add(1, Ordering::Relaxed)
@@ -30,7 +30,8 @@ pub(super) struct Statement {
     pub(super) effects: Effects,
     /// The session settings that the digest covers.
     pub(super) settings: Arc<Settings>,
-    /// A server's older copy is not used: the client may have prepared it again because a table has changed.
+    /// The sequence number of the client's Parse. An older copy on a server is not reused: the client may have prepared it again
+    /// after a schema change.
     pub(super) serial: u64,
 }
 
@@ -43,7 +44,7 @@ impl Statement {
         let digest = (!name.is_empty()).then(|| {
             let mut context = digest::Context::new(&digest::SHA256);
             context.update(definition);
-            // The search path and the time zone decide the meaning of names and literals.
+            // Include the settings in the digest: the search path and the time zone change the meaning of names and literals.
             for (name, value) in settings
                 .iter()
                 .filter(|(name, _)| *name != APPLICATION_NAME)

@@ -21,7 +21,7 @@ impl ResourceType {
         region: &str,
         stack_tags: &BTreeMap<String, String>,
     ) -> Result<Value> {
-        // Parameters stand for "none" with an empty text.
+        // Treat empty strings as absent: template parameters use them to mean "none".
         let mut settings: Value = fields(properties)
             .filter(|(property, value)| **property != self.name && **value != "")
             .map(|(property, value)| (property, value.clone()))

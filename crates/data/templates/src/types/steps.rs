@@ -16,7 +16,7 @@ pub struct Step {
     pub request: Option<Request>,
     /// All applied settings, once it has succeeded.
     pub applied: Value,
-    /// Whether `skip_other_types` lets it fail.
+    /// Whether the option `skip_other_types` allows this call to fail without failing the stack.
     pub is_optional: bool,
 }
 
@@ -77,7 +77,7 @@ impl ResourceType {
         self.parts.iter().chain(&self.tags)
     }
 
-    /// The first step. It applies the settings that its call has parameters for.
+    /// The step that creates the resource. It applies the settings that the create call has parameters for.
     #[must_use]
     pub fn creation(&self, identity: &Identity, wanted: &Value) -> Step {
         let mut applied = json!({});
@@ -102,7 +102,8 @@ impl ResourceType {
         Step::new(request, applied)
     }
 
-    /// None when all is applied. Steps that lose data are left out until `is_final`.
+    /// The next API call towards the wanted settings; none once all are applied. Steps that lose data are left out until
+    /// `is_final`.
     pub fn next_step(
         &self,
         identity: &Identity,
@@ -135,7 +136,7 @@ impl ResourceType {
             return Ok(Some(step));
         }
         for part in self.all_parts() {
-            // Of items with one key the first counts, or they would overwrite each other for ever.
+            // Among items with the same key, only the first counts. Otherwise they would overwrite each other forever.
             for new in part
                 .entries(wanted)
                 .iter()

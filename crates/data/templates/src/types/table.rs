@@ -53,17 +53,17 @@ pub struct ResourceType {
     pub(super) kind: String,
     /// botocore's name of its API.
     pub api: String,
-    /// The property with its name, which is generated if absent.
+    /// The property that holds the resource's name. A name is generated if the template omits it.
     pub(super) name: String,
     pub(super) name_max: Option<usize>,
     pub(super) is_lower_case: bool,
-    /// Sent with each call that has these parameters.
+    /// The request parameters that identify the resource, sent with each call that accepts them.
     pub(super) key: Value,
     /// Settings by the paths of their properties, where the two differ.
     pub(super) rename: BTreeMap<String, String>,
     /// The values of settings that a template removes. Other booleans become false, and the rest stay.
     pub(super) defaults: Value,
-    /// Settings that need no call of their own.
+    /// Settings such as `ApplyImmediately` that only qualify other API calls. Changing one triggers no call.
     pub(super) passive: BTreeSet<String>,
     /// Properties that force a replacement, of those that the schema calls conditional.
     replaces: BTreeSet<String>,
@@ -74,9 +74,9 @@ pub struct ResourceType {
     pub(super) tags: Option<Part>,
     pub(super) parts: Vec<Part>,
     pub(super) delete: Option<Call>,
-    /// Added to the deletion for a final snapshot.
+    /// Parameters added to the delete call to request a final snapshot.
     pub(super) snapshot: Value,
-    /// With one of these properties the data belongs to another resource, which has the snapshots.
+    /// Properties that mark the resource as a replica or cluster member. Its data and snapshots then belong to another resource.
     secondary: Vec<String>,
     default_policy: RemovalPolicy,
     /// The path of the resource in the answer of a read.
@@ -89,11 +89,11 @@ pub struct ResourceType {
     pub arn: String,
     /// The paths of attributes, where they differ from their names. Several are joined by `|`. `Ref` is otherwise the id or the name.
     attributes: BTreeMap<String, String>,
-    /// Attributes, by the property whose change in place gives them new values.
+    /// For each property, the attributes that get new values when it is updated in place.
     volatile: BTreeMap<String, Vec<String>>,
-    /// Whether it comes and goes with another resource, so that a stack only configures it.
+    /// Whether the resource is created and deleted along with another one, so that a stack only configures it.
     pub is_built_in: bool,
-    /// Whether a read still finds it after its deletion.
+    /// Whether describing the resource still succeeds after its deletion.
     pub lingers: bool,
     /// Whether deleting it loses data. Such a resource is never skipped, and no rollback replaces it.
     pub holds_data: bool,
@@ -108,7 +108,7 @@ pub(super) struct Call {
     pub(super) api: Option<String>,
     /// Parameters. `$Path` stands for a setting, or for `name`, `id`, `arn` or `item`. The key `...` spreads an object.
     pub(super) with: Value,
-    /// A setting that must be present.
+    /// The call is used only if this setting is present.
     pub(super) when: Option<String>,
     /// Settings that a creation applies, besides its parameters.
     pub(super) covers: BTreeSet<String>,
@@ -116,30 +116,30 @@ pub(super) struct Call {
     pub(super) sends_all: bool,
 }
 
-/// A setting with calls of its own.
+/// A setting that is applied by dedicated API calls, instead of the resource's general modify call.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Part {
     pub(super) setting: String,
     /// For a list, the field that identifies an item; empty if the items are scalars.
     pub(super) each: Option<String>,
-    /// None if only a creation can set it.
+    /// The call that applies the setting; none if it can only be set at creation.
     pub(super) set: Option<Call>,
-    /// In place of `set`, for a smaller number.
+    /// The call to use instead of `set` when a numeric setting decreases.
     pub(super) decrease: Option<Call>,
     pub(super) unset: Option<Call>,
     /// Whether a change is `unset`, then `set`.
     pub(super) resets: bool,
     /// Whether `unset` loses data, so that it waits until the update cannot roll back.
     pub(super) is_unset_late: bool,
-    /// Whether it must be unset before the resource is deleted.
+    /// Whether the setting must be unset before the resource is deleted.
     pub(super) detaches: bool,
-    /// Whether it may name something of another service, and so may be skipped.
+    /// Whether the setting may refer to another service's resource, and so may be skipped.
     pub(super) is_optional: bool,
 }
 
 impl ResourceType {
-    /// None for a type that has no row.
+    /// Looks up a resource type by its CloudFormation name. None if it is not supported.
     #[must_use]
     pub fn named(kind: &str) -> Option<&'static ResourceType> {
         TYPES.get(kind)

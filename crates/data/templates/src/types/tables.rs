@@ -81,7 +81,7 @@ pub(super) fn reshape(table: &mut Value) -> Result<()> {
     Ok(())
 }
 
-/// A global table is its replica in the stack's region, with further replicas, and with scaling for its capacity.
+/// Rewrites a global table's properties as a plain table in the stack's region, plus further replicas and auto scaling.
 pub(super) fn reshape_global(table: &mut Value, name: &str, region: &str) -> Result<()> {
     let (own, mut others): (Vec<_>, Vec<_>) = items(&take(table, "Replicas"))
         .iter()
@@ -126,7 +126,7 @@ pub(super) fn reshape_global(table: &mut Value, name: &str, region: &str) -> Res
     reshape(table)
 }
 
-/// A parameter `CallRegion` sends a call to a replica's region.
+/// Converts a global table's replica settings. The pseudo parameter `CallRegion` routes a call to a replica's region.
 fn reshape_replicas(table: &mut Value, replicas: Vec<Value>) -> Result<()> {
     let mut created = Vec::new();
     let mut recovery = Vec::new();
@@ -215,7 +215,7 @@ fn capacity(part: &mut Value, resource: &str, kind: &str) -> Vec<Value> {
     scaling
 }
 
-/// One `UpdateTable`: billing first, then each index.
+/// The next `UpdateTable` call towards the wanted settings: billing first, then one index at a time.
 pub(super) fn next_step(
     identity: &Identity,
     applied: &Value,

@@ -40,7 +40,7 @@ pub(crate) struct Shared {
     pub(crate) read_only: bool,
     /// Notified when the last hold (a partly received write) has ended.
     pub(crate) holds_ended: Condvar,
-    /// Notified when a hold opens while the timer sleeps without a deadline.
+    /// Wakes the timer thread when a partly received write gives it a deadline to watch.
     timer: Condvar,
     timer_idle: AtomicBool,
     holds_open: AtomicBool,
@@ -111,7 +111,7 @@ impl FileSystem {
         })
     }
 
-    /// Has `act` called once when nothing can be written any more, with the reason, by a thread of its own.
+    /// Registers a callback that runs once, on its own thread, when the volume becomes permanently unwritable.
     pub fn on_failure(&self, act: impl Fn(&PagesError) + Send + Sync + 'static) {
         let mut slot = self.shared.on_failure.lock().expect("nobody panics here");
         *slot = Some(Arc::new(act));
@@ -146,7 +146,7 @@ impl FileSystem {
         self.shared.holds_open.load(Ordering::Acquire)
     }
 
-    /// Takes note that a thread has begun something else: a `write()` of which it sent a part is over.
+    /// Records that a thread has started another operation, so its partly received `write()` is complete.
     pub fn thread_moved_on(&self, thread: u32) {
         if thread != 0 && self.has_open_holds() {
             let mut state = self.shared.lock();
@@ -174,7 +174,7 @@ fn found(state: Option<State>) -> Result<State, FsError> {
     state.ok_or_else(|| FsError::Corrupt("the volume was never formatted".to_owned()))
 }
 
-/// Inodes that nobody can reach.
+/// Lists orphaned inodes: those without a name that nobody has open.
 fn without_user(state: &State) -> Vec<u64> {
     let gone = |ino: &u64| {
         let inode = &state.inodes[ino];
@@ -236,7 +236,7 @@ impl Shared {
         }
     }
 
-    /// Adds a unit to the log.
+    /// Appends one operation's page writes to the volume's log, atomically.
     pub(crate) fn commit(&self, state: &mut State, unit: Unit) -> Result<(), FsError> {
         let open = !state.holds.none_open();
         self.holds_open.store(open, Ordering::Release);
@@ -265,7 +265,7 @@ impl Shared {
         }
     }
 
-    /// Marks a consistency point when the last hold has ended and nothing was written since. A failure is kept in the state.
+    /// Writes a deferred consistency point once no partly received write is open. A failure is recorded in the state.
     pub(crate) fn mark_if_owed(&self, state: &mut State) {
         if state.failed.is_none() {
             let _ = self.commit(state, Unit::default());
@@ -282,7 +282,7 @@ impl Shared {
         error.into()
     }
 
-    /// Nothing is written from here on.
+    /// Marks the file system as failed, so that it rejects all further writes.
     pub(crate) fn fail(&self, state: &mut State, error: &PagesError) {
         if state.failed.is_none() {
             state.failed = Some(error.clone());
@@ -322,7 +322,7 @@ impl Shared {
         self.reap();
     }
 
-    /// Frees what nobody can reach, in units of bounded size. A failure is kept in the state; the next mount goes on.
+    /// Frees orphaned inodes in bounded batches. A failure is recorded in the state, and the next mount resumes the work.
     pub(crate) fn reap(&self) {
         loop {
             let Ok(mut state) = self.lock_to_write() else {

@@ -35,7 +35,7 @@ impl FileSystem {
             for ((at, inside, len), page) in plan.pieces.iter().zip(&pages) {
                 data[*at..at + len].copy_from_slice(&page[*inside..inside + len]);
             }
-            // Pages that the file has lost meanwhile may be another file's.
+            // Retry if the file lost pages during the unlocked read: they may now belong to another file.
             let state = self.shared.lock();
             if state.inode(ino.0)?.pages_lost == plan.pages_lost {
                 return Ok(data);
@@ -78,7 +78,7 @@ impl FileSystem {
                 state.holds.end(ino.0);
             }
             if Holds::would_open(offset, end, page_bytes) {
-                // Without this, a new hold could follow each one, and no consistency point would ever be set.
+                // Write any deferred consistency point first. Otherwise back-to-back partial writes could postpone it forever.
                 shared.mark_if_owed(&mut state);
             }
             while Holds::would_open(offset, end, page_bytes)
@@ -190,12 +190,12 @@ impl State {
                 let to = to.min(end);
                 let small = |n: u64| usize::try_from(n).expect("within the write");
                 let piece = data.slice(small(from - offset)..small(to - offset));
-                // A page that was free reads as zeros.
+                // Zeros need not be written to a newly allocated page, which already reads as zeros.
                 match (piece == zeros(piece.len()), is_fresh(block + step)) {
                     (true, true) => {}
                     (true, false) if to - from == page_bytes => unit.discard(page + step),
                     (false, true) if to - from < page_bytes => {
-                        // This tells the volume that it need not fetch the rest of the page.
+                        // Discarding the new page first tells the volume that it need not fetch the page's other bytes.
                         unit.discard(page + step);
                         unit.bytes(page + step, small(from % page_bytes), piece);
                     }
@@ -205,7 +205,7 @@ impl State {
             block += left;
         }
         let inode = self.inode_mut(ino)?;
-        // Times alone are written with the next change of the size, or a sync.
+        // A change of only the timestamps stays in memory until the next size change or sync.
         inode.attributes.mtime = now;
         inode.attributes.ctime = now;
         if end > inode.attributes.size {

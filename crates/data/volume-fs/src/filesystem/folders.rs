@@ -16,8 +16,8 @@ pub struct Listed {
 }
 
 impl FileSystem {
-    /// Calls `each` with the entries after `cookie` (0 at first), `.` and `..` before all, until it says that it has enough. With `look_up` it
-    /// counts what it was called with as looked up, save `.`, `..` and the one that was too much.
+    /// Calls `each` with the folder's entries after `cookie` (0 at first), starting with `.` and `..`, until it declines one.
+    /// With `look_up`, raises the kernel lookup count of each accepted entry except those two.
     ///
     /// # Errors
     /// When there is no such folder.

@@ -35,7 +35,7 @@ pub enum RenameHow {
 }
 
 impl FileSystem {
-    /// The file or folder at a path below the root. It does not count as looked up.
+    /// Resolves a path from the root to its inode, without raising the kernel lookup count.
     #[must_use]
     pub fn find(&self, path: &str) -> Option<Ino> {
         self.shared.lock().find(path).map(Ino)
@@ -54,7 +54,7 @@ impl FileSystem {
         state.looked_up(entry.ino)
     }
 
-    /// Takes note that the kernel knows the inode no longer: `times` look-ups are void.
+    /// Lowers an inode's kernel lookup count by `times` (FUSE's `forget`).
     pub fn forget(&self, ino: Ino, times: u64) {
         let reap = {
             let mut state = self.shared.lock();
@@ -73,7 +73,7 @@ impl FileSystem {
         }
     }
 
-    /// Makes a file, a pipe, a socket, a device; with a folder's mode, a folder. It counts as looked up.
+    /// Creates a file, pipe, socket, device or folder, as the mode says. Raises its kernel lookup count.
     ///
     /// # Errors
     /// When the name is taken or there is no space.
@@ -93,7 +93,7 @@ impl FileSystem {
         })
     }
 
-    /// Makes a folder. It counts as looked up.
+    /// Creates a folder, and raises its kernel lookup count.
     ///
     /// # Errors
     /// As [`FileSystem::make`].
@@ -107,7 +107,7 @@ impl FileSystem {
         self.make(parent, name, folder_mode(mode), 0, owner)
     }
 
-    /// Makes a symbolic link. It counts as looked up.
+    /// Creates a symbolic link, and raises its kernel lookup count.
     ///
     /// # Errors
     /// As [`FileSystem::make`].
@@ -142,7 +142,7 @@ impl FileSystem {
         self.read(ino, 0, TARGET_BYTES_MAX)
     }
 
-    /// Gives a file one more name. It counts as looked up.
+    /// Creates a hard link, and raises the file's kernel lookup count.
     ///
     /// # Errors
     /// When the name is taken, it is a folder, or there is no space.
@@ -267,7 +267,7 @@ impl State {
         Ok(ino)
     }
 
-    /// A folder's times are written with its next change of another kind, or a sync.
+    /// Updates a folder's timestamps in memory. They are persisted with its next other change, or at a sync.
     fn folder_changed(&mut self, unit: &mut Unit, ino: u64, now: i64) {
         if let Some(inode) = self.inodes.get_mut(&ino) {
             inode.attributes.mtime = now;

@@ -109,7 +109,8 @@ impl FileSystem {
 }
 
 impl State {
-    /// Has a range read as zeros: its ends by zeros, whole pages by taking them away or, when they are to stay, discarding them.
+    /// Zeroes a byte range. Partial pages at its ends are overwritten. Whole pages are freed, or discarded if they must stay
+    /// allocated.
     fn clear(
         &mut self,
         unit: &mut Unit,

@@ -56,7 +56,7 @@ impl FileSystem {
 
     fn wait_for(&self, lsn: Lsn) -> Result<(), FsError> {
         if lsn == Lsn(0) {
-            // Not changed since the mount: a mount shows only durable state.
+            // The file is unchanged since the mount, and so already durable.
             return Ok(());
         }
         self.shared.pages.sync(lsn).map_err(|error| {

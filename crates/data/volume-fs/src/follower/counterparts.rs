@@ -46,7 +46,8 @@ impl Counterparts {
     }
 }
 
-/// The path, inode and kind of each shared file. A file with several names has no single counterpart.
+/// The path, inode and kind of each shared file. Files with several hard links are left out, since they have no single match in
+/// the volume.
 pub(super) fn shared_files(state: &State, sharing: &Sharing) -> Vec<(String, u64, FileKind)> {
     let mut files = Vec::new();
     let mut folders = vec![(String::new(), ROOT)];

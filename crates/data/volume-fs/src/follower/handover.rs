@@ -27,14 +27,17 @@ use crate::state::State;
 use crate::unit::{Unit, zeros};
 use crate::{load, superblock};
 
-/// Pages without a counterpart that a handover writes. They wait in memory, and clients wait for them.
+/// Maximum pages that a reader's promotion may write because the volume has no matching block. They are buffered in memory while
+/// clients wait.
 const WRITTEN_PAGES_MAX: usize = 64 << 10;
 const DRAIN_PAUSE_MAX: Duration = Duration::from_millis(20);
-/// Clients come back during this time, so each pause of a drain is the longest one.
+/// For this long after a promotion, the reader's local pages are written back at the slowest pace, because clients are
+/// reconnecting.
 const DRAIN_SLOWLY_FOR: Duration = Duration::from_secs(5);
 
 impl Follower {
-    /// Gives the reader the whole log of a volume that nobody else writes any more. Its engine must not receive log.
+    /// Gives the reader the rest of the engine's log from a volume whose writer is gone. The reader's engine must have stopped
+    /// streaming.
     ///
     /// # Errors
     /// When the reader's files cannot be written.
@@ -102,7 +105,7 @@ impl Follower {
             .filter_map(|(page, own)| Some((kept.get(page)?, own)))
             .collect();
         let former = std::mem::replace(&mut layers.bases, vec![Base::whole(pages)]);
-        // Freeing a view's cache takes a while.
+        // Drop the former view on another thread, since freeing its cache is slow.
         std::thread::spawn(move || drop(former));
         layers.checkpoint = Some(checkpoint);
         next.take_over(&mut ours);
@@ -112,7 +115,8 @@ impl Follower {
         Ok(())
     }
 
-    /// Writes the remaining own pages into the volume, a few at a time, and frees what only the former writer had.
+    /// After a promotion, gradually writes the reader's local pages to the volume, and frees the pages that only the former
+    /// writer used.
     ///
     /// # Errors
     /// When the volume cannot be written.
@@ -142,7 +146,8 @@ impl Follower {
         Ok(self.overlay.shrink()?)
     }
 
-    /// The counterparts that stay in use: not those of pages that are zeros to the reader.
+    /// Maps the reader's pages to the volume pages that stay in use after its promotion. Pages that the reader sees as zeros are
+    /// left out.
     fn kept(&self, counterparts: &Counterparts) -> PageMap {
         let layers = self.overlay.layers();
         let mut kept = PageMap::default();
@@ -185,7 +190,7 @@ impl Follower {
         kept
     }
 
-    /// The reader's pages that have no counterpart.
+    /// Reads the reader's pages that have no matching block in the volume, and so must be written at its promotion.
     fn contents_to_write(
         &self,
         counterparts: &PageMap,
@@ -242,7 +247,8 @@ impl State {
         Ok(())
     }
 
-    /// Adds all inodes and names of `reader`. A block gets its page by `kept`, or a new one by `written`, or none.
+    /// Adds all inodes and names of `reader`. Each block reuses a volume page from `kept`, gets a new page for its content in
+    /// `written`, or stays a hole.
     fn copy_files(
         &mut self,
         unit: &mut Unit,

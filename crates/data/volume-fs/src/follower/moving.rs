@@ -23,7 +23,7 @@ pub(super) const BATCH_PAGES: usize = 64;
 /// A comparison sleeps for this multiple of its working time, so that commits and replay go first.
 const REST_FACTOR: u32 = 3;
 const REST_MAX: Duration = Duration::from_millis(10);
-/// With more pages to compare the reader is falling behind, and does not rest.
+/// With more pages than this to compare against the volume, the reader is falling behind, and stops throttling.
 const RESTING_PAGES_MAX: usize = 64 << 10;
 
 /// A reader's file system over its overlay. Calls block.
@@ -32,7 +32,7 @@ pub struct Follower {
     pub(super) overlay: Arc<Overlay>,
     pub(super) sharing: Sharing,
     pub(super) is_handing_over: AtomicBool,
-    /// The writer's checkpoint and the reader's stamp at the last move.
+    /// The writer's checkpoint and the reader's write sequence number when the reader last moved to a newer view.
     last_move: Mutex<(Vec<u8>, Stamp)>,
 }
 
@@ -43,7 +43,7 @@ impl Follower {
     /// As [`FileSystem::open`].
     pub fn open(overlay: Arc<Overlay>, sharing: Sharing) -> Result<Follower, FsError> {
         let files = Arc::new(FileSystem::open(overlay.clone())?);
-        // A page that the reader takes later is zeros, whatever its counterpart holds.
+        // Map only the pages in use. A page that the reader allocates later must read as zeros, whatever the volume has there.
         let in_use = pages_in_use(&files.shared.lock());
         overlay.layers_mut().bases[0].map = in_use;
         Ok(Follower {
@@ -83,7 +83,8 @@ impl Follower {
         self.copy_unmatched(&counterparts.all)?;
         let checkpoint = self.checkpoint_of(view)?;
         let mut last_move = self.last_move.lock().expect("no holder panics");
-        // Most pages that the view lacked at the last move come only with the writer's next checkpoint.
+        // Compare older local pages again only after a new checkpoint: most of them reach the volume only with the writer's
+        // checkpoints.
         let since = if last_move.0 == checkpoint {
             last_move.1
         } else {
@@ -110,7 +111,7 @@ impl Follower {
             }
         }
         let former = std::mem::replace(&mut layers.bases, vec![Base { pages, map }]);
-        // Freeing the former view's cache takes a while.
+        // Release the lock before dropping the former view, since freeing its cache is slow.
         drop((layers, former));
         Ok(self.overlay.shrink()?)
     }
@@ -130,7 +131,7 @@ impl Follower {
         Ok(())
     }
 
-    /// The pages that the reader has from a base, and that lack a counterpart.
+    /// The pages that the reader still reads from an older view, and for which the new view has no matching block.
     pub(super) fn unmatched(&self, counterparts: &PageMap) -> Vec<PageId> {
         let layers = self.overlay.layers();
         let shared = layers.bases.iter().flat_map(|base| base.map.runs());
@@ -158,7 +159,8 @@ impl Follower {
         Ok(())
     }
 
-    /// The own pages that the view has too, each with its counterpart. Only those written after `since` are compared.
+    /// The reader's local pages that the view has caught up with, each with its page in the view. Only pages written after
+    /// `since` are compared.
     fn caught_up(
         &self,
         view: &dyn Pages,

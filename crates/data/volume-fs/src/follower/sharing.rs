@@ -30,16 +30,16 @@ pub enum FileKind {
     Plain,
 }
 
-/// Why a reader does not move, or is not handed over. It stays as it was, and the volume is unchanged.
+/// Why a reader could not move to a newer view, or take over the volume. Reader and volume are unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FollowError {
     /// Its files or the volume's cannot be read or written.
     #[error(transparent)]
     Files(#[from] FsError),
-    /// A handover has begun, so it moves no more.
+    /// The reader has begun to take over the volume, so it can no longer move to a newer view.
     #[error("the reader is taking the volume over")]
     HandingOver,
-    /// The volume has no counterpart of so many pages.
+    /// Too many of the reader's pages have no matching block in the volume. Holds their number.
     #[error("{0} pages of the reader are not in the volume")]
     TooDifferent(usize),
 }

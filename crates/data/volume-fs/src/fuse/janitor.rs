@@ -10,7 +10,8 @@ use std::process::{Child, Command, Stdio};
 
 use nix::unistd::geteuid;
 
-/// Its arguments are the folder to lock, the mount's source, and the command that unmounts.
+/// The shell script that unmounts once its input pipe closes. Its arguments are the folder to lock, the mount's source, and the
+/// command that unmounts.
 const SCRIPT: &str = r#"read -r _; exec <"$1" && flock 0 && grep -qF " $2 " /proc/self/mountinfo && shift 2 && exec "$@""#;
 
 /// A helper process that unmounts if this process dies. Dropping it ends the helper without unmounting.
@@ -41,12 +42,12 @@ impl Janitor {
 
 impl Drop for Janitor {
     fn drop(&mut self) {
-        // These fail only if it has ended already.
+        // Errors are ignored: they only mean that the helper has already exited.
         let _ = self.0.kill().and_then(|()| self.0.wait());
     }
 }
 
-/// Held while mounting, so that an earlier mount's janitor cannot remove the next one.
+/// Takes a lock for the duration of a mount call, so that an earlier mount's cleanup process cannot unmount the new one.
 pub(super) fn lock_out_janitors(mountpoint: &Path) -> io::Result<File> {
     let folder = File::open(above(mountpoint))?;
     folder.lock()?;

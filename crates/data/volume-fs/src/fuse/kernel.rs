@@ -15,10 +15,10 @@ pub(super) fn negotiate(config: &mut KernelConfig) -> io::Result<()> {
         InitFlags::FUSE_DO_READDIRPLUS,
         InitFlags::FUSE_READDIRPLUS_AUTO,
         InitFlags::FUSE_CACHE_SYMLINKS,
-        // Nobody but this mount changes a file: cached pages stay, whatever its times are.
+        // Keep cached pages even when a file's mtime changes, since only this mount modifies files.
         InitFlags::FUSE_EXPLICIT_INVAL_DATA,
     ] {
-        // An older kernel does without.
+        // These capabilities are optional, and an older kernel may lack them.
         let _ = config.add_capabilities(wanted);
     }
     let refused = |limit| io::Error::other(format!("the kernel's limit is {limit}"));

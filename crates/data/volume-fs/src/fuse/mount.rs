@@ -68,7 +68,7 @@ pub fn mount(
     let mountpoint = mountpoint.canonicalize().map_err(refused)?;
     let server = Server::new(file_system.clone(), options);
     let number = MOUNTS.fetch_add(1, Ordering::Relaxed);
-    // No character that `mountinfo` would write in another way.
+    // Allow only characters that `mountinfo` does not escape, so that the name can be found there.
     let plain = |c: char| c.is_ascii_alphanumeric() || "-._/".contains(c);
     let name = options.name.replace(|c| !plain(c), "-");
     let source = format!("{name}:{}.{number}", std::process::id());
@@ -135,7 +135,7 @@ fn mount_as_root(
     Session::from_fd(server, device.into(), config.acl, config.clone())
         .and_then(Session::spawn)
         .inspect_err(|_| {
-            // The first error is the one to tell; a mount that stays is removed by the next try.
+            // Report the original error. If this cleanup fails too, the next mount attempt removes the mount.
             let _ = detach(mountpoint);
         })
 }
@@ -143,7 +143,7 @@ fn mount_as_root(
 /// Removes what a process left behind that died with its mount.
 fn remove_dead_mount(mountpoint: &Path) -> io::Result<()> {
     loop {
-        // Not `stat`, which the kernel may answer from what it remembers.
+        // Probe with `statvfs`: the kernel may answer `stat` from its cache, even for a dead mount.
         match statvfs(mountpoint) {
             Err(Errno::ENOTCONN) => detach(mountpoint)?,
             Err(error) => return Err(error.into()),
@@ -285,7 +285,7 @@ impl Mounted {
         let Some(session) = self.session.take() else {
             return Ok(());
         };
-        // When this one has died, another mount may be there.
+        // Unmount only our own mount: if it has died, another may have taken the mount point.
         let ours = is_on_top(&self.source);
         let gone = if ours {
             detach(&self.mountpoint)

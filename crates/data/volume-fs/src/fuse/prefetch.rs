@@ -52,7 +52,7 @@ impl Prefetcher {
     }
 }
 
-/// The latest runs of reads, the newest first.
+/// Recent sequential read streams, the newest first.
 #[derive(Default)]
 struct Streams(VecDeque<Stream>);
 
@@ -63,7 +63,7 @@ struct Stream {
 }
 
 impl Streams {
-    /// The steps to fetch after this read.
+    /// Records a read, and returns the file's chunks to prefetch next.
     fn note(&mut self, ino: Ino, read: Range<u64>) -> Range<u64> {
         let known = self
             .0

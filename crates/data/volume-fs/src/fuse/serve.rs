@@ -60,7 +60,7 @@ impl Server {
         self.fs.is_read_only()
     }
 
-    /// The thread's earlier `write()` is over, whatever has arrived of it.
+    /// Records that the requesting thread has started a new operation, so no more pieces of its earlier `write()` will arrive.
     fn moved_on(&self, request: &Request) {
         self.fs.thread_moved_on(request.pid());
     }
@@ -320,7 +320,8 @@ impl Filesystem for Server {
     ) {
         // A write-back of mapped memory is not part of a `write()`.
         let mapped = write_flags.contains(WriteFlags::FUSE_WRITE_CACHE);
-        // The kernel cuts a direct write only at the size of a request, and sends no sync after it.
+        // A small direct write arrives whole: the kernel splits one only at the maximum request size. It sends no sync after a
+        // direct write.
         let is_whole =
             self.direct && data.len() < REQUEST_BYTES_MAX as usize / 2 && !self.fs.has_open_holds();
         let syncs = self.direct && flags.0 & nix::libc::O_DSYNC != 0;
@@ -435,7 +436,7 @@ impl Filesystem for Server {
         );
     }
 
-    // The kernel caches that extended attributes are unsupported, and stops asking before each write.
+    // Refuses extended attributes. The kernel caches that refusal, and stops asking for them before each write.
     fn setxattr(
         &self,
         _: &Request,

@@ -47,7 +47,7 @@ pub fn supported() -> Result<(), WhyNot> {
         let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
         return match may_mount(&status) {
             Some(false) => Err(WhyNot::MayNotMount),
-            // Without /proc only trying tells.
+            // If /proc is unreadable, assume that mounting is allowed.
             Some(true) | None => Ok(()),
         };
     }

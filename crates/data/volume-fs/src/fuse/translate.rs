@@ -111,7 +111,7 @@ pub(super) fn allocation(mode: i32) -> Option<AllocateHow> {
     }
 }
 
-/// The kernel answers other kinds of `lseek` itself.
+/// Translates `SEEK_DATA` and `SEEK_HOLE`. The kernel handles other kinds of `lseek` itself.
 pub(super) fn sought(whence: i32) -> Option<Seek> {
     match whence {
         libc::SEEK_DATA => Some(Seek::Data),

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 #[derive(Clone)]
 pub(super) struct Waiting {
     under_way: Arc<AtomicUsize>,
-    /// How many may wait on the threads that answer the kernel.
+    /// Maximum requests that may block on the FUSE worker threads. Further ones get threads of their own.
     inline_max: usize,
 }
 

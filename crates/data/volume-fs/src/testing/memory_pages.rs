@@ -19,7 +19,7 @@ pub struct MemoryPages {
 
 #[derive(Clone, Default)]
 struct Inner {
-    /// Before the first unit.
+    /// The pages' content before the first recorded write.
     base: HashMap<PageId, Bytes>,
     pages: HashMap<PageId, Bytes>,
     units: Vec<(Vec<PageWrite>, Point)>,
@@ -84,7 +84,7 @@ impl MemoryPages {
             .sum()
     }
 
-    /// Every number of units that a crash may leave, if it comes once [`MemoryPages::synced`] has reached `synced`.
+    /// The numbers of write batches that could survive a crash after [`MemoryPages::synced`] has reached `synced`.
     #[must_use]
     pub fn crash_points(&self, synced: usize) -> Vec<usize> {
         let inner = self.lock();
@@ -205,7 +205,7 @@ impl Pages for MemoryPages {
             inner = waited.expect("nobody panics half done");
         }
         if self.remembers {
-            // No further than asked for: the tests want to see what else is not there after a crash.
+            // Sync no further than requested, so that tests see unsynced writes lost in a crash.
             let mut reached = lsn.0.max(inner.synced);
             let whole = |at: u64| {
                 at == 0 || {

@@ -132,7 +132,7 @@ impl Drop for Engine {
     fn drop(&mut self) {
         if let Ok(None) = self.process.try_wait() {
             self.signal(nix::sys::signal::Signal::SIGQUIT);
-            // Ends with the signal; a test that failed has said what it had to say.
+            // The exit status is ignored: the server dies of the signal, and a failed test has reported its own error.
             let _ = self.process.wait();
         }
     }

@@ -162,7 +162,7 @@ impl Model {
         }
     }
 
-    /// Panics unless the file system is this.
+    /// Panics unless the file system matches this model.
     pub(crate) fn assert_is(&self, fs: &FileSystem) {
         let mut seen = 0;
         self.assert_folder(fs, ROOT, &mut seen);

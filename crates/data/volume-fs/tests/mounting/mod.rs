@@ -73,7 +73,7 @@ impl Place {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        // Before the folder goes, or its removal would empty the mounted file system.
+        // Unmount before the temporary folder is removed, or the removal would empty the mounted file system.
         self.mounted = None;
         if !std::thread::panicking() {
             let left = std::fs::read_dir(self.path()).map(Iterator::count);

@@ -79,7 +79,7 @@ impl SegmentHost {
         }
     }
 
-    /// Tells what a segment has, once that is on disk.
+    /// Reports a segment's records and state, once they are synced to disk.
     pub(super) async fn survey(self: Arc<Self>, of: SurveyOf) -> Result<SealAnswer, String> {
         let told = self.cell(&of.segment).and_then(|cell| {
             let mut state = cell.lock();

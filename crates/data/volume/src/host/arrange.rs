@@ -12,11 +12,11 @@ use crate::store::{Entry, Position};
 /// How a segment that a layout places on this node is initialized.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Birth {
-    /// The catalog knows that it was made.
+    /// The catalog records that the segment was already created.
     Made,
-    /// It begins with nothing.
+    /// The segment starts empty.
     Empty,
-    /// It begins as another volume's segment that lies here.
+    /// The segment starts as a clone of another volume's segment on this node.
     Fork(Fork),
 }
 
@@ -42,10 +42,9 @@ impl SegmentHost {
     /// Makes segments as a layout places them here, and removes those that it has replaced. An older layout of a group than
     /// one seen before changes nothing of that group.
     ///
-    /// `birth` says what is known of a copy. One that is made and not here is lost with all that it promised: an empty one in
-    /// its place would let a writer that was replaced go on, so it is only reported, and a copy with another number takes its
-    /// place. One that is not made is put on disk and returned; it serves once the catalog knows of it and this is called
-    /// again. One that cannot be forked yet is neither.
+    /// `birth` says how each copy starts. A copy that was created but is missing here has lost its epoch promises, and is only
+    /// reported: an empty one in its place would let a replaced writer go on. A new copy is created on disk and returned. It
+    /// serves once the catalog records it and this is called again. A clone that cannot be made yet is skipped.
     ///
     /// # Errors
     /// When log or pages cannot be written.
@@ -108,7 +107,7 @@ impl SegmentHost {
         !is_older
     }
 
-    /// Has a segment serve that was made.
+    /// Starts serving a segment that was created on disk.
     fn serve(&self, segment: &SegmentId) -> Result<(), HostError> {
         let mut cells = self.cells.write().expect("no holder panics");
         if cells.contains_key(segment) {
@@ -126,7 +125,7 @@ impl SegmentHost {
         Ok(())
     }
 
-    /// Puts an empty segment on disk, unless it is there; up to where the log has to be synced.
+    /// Creates an empty segment unless it exists. Returns the log position that must be synced for it.
     pub(super) fn make(&self, segment: &SegmentId, layout: &Layout) -> Result<Position, HostError> {
         if self.store.has(segment) {
             return Ok(Position::default());

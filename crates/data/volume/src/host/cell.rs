@@ -23,7 +23,8 @@ const DAMAGED: &str =
 pub(super) struct Cell {
     pub(super) id: SegmentId,
     state: Mutex<CellState>,
-    /// A lock held while its pages or its base change: by coalescing, by a filling, or by relying on a sibling.
+    /// Held while the segment's pages or base LSN change: by coalescing, by a rebuild from a peer, or by dropping them for a
+    /// sibling's.
     pub(super) rebasing: tokio::sync::Mutex<()>,
     /// Held while a damaged page is fetched.
     pub(super) mending: tokio::sync::Mutex<()>,
@@ -34,7 +35,7 @@ pub(super) struct CellState {
     pub(super) core: Segment,
     /// The store position that must be synced before a response reports this state.
     pub(super) handed: Position,
-    /// Until when a peer copies pages.
+    /// Coalescing is paused until this time, because a peer is copying pages.
     pub(super) pinned_until: Option<Instant>,
     /// Pages copied so far, while the segment is filled from a peer.
     pub(super) filling: Option<u64>,
@@ -48,10 +49,11 @@ pub(super) struct CellState {
     pub(super) kept_for: Vec<Lsn>,
     /// The times at which VDLs were announced.
     pub(super) times: Times,
-    /// Whether no writer has seen it complete since its node started. Its disk may have been rolled back.
+    /// Whether no writer has yet confirmed that the segment is complete since its node started. Its disk may have been rolled
+    /// back.
     pub(super) is_unverified: bool,
-    /// Whether it has lost records that it had confirmed. It does not count in a recovery until a writer has filled it: two
-    /// such copies among the four that seal could hide what the two others never had.
+    /// Whether the segment has lost records that it had acknowledged. Recovery ignores it until a writer has refilled it: two
+    /// such copies in a quorum of four could hide a write that the other two never had.
     damaged: bool,
 }
 
@@ -124,7 +126,7 @@ impl Cell {
         self.state.lock().expect("no holder panics")
     }
 
-    /// Hands over to the store what the core decided; `records` are those of the message.
+    /// Queues in the store the changes that the protocol decided to persist. `records` are those of the request.
     pub(super) fn hand_over(
         &self,
         state: &mut CellState,
@@ -161,7 +163,7 @@ impl Cell {
                 Ok(())
             }
             Err(e) => {
-                // The core has counted what the store did not take: it may never say so.
+                // Fail the segment: its in-memory state includes records that the store rejected, and must never be reported.
                 state.trouble = Some(format!("its log accepts no more writes: {e}"));
                 Err(disk(&e))
             }
@@ -178,7 +180,7 @@ impl CellState {
         }
     }
 
-    /// The core, for a recovery that counts it.
+    /// The protocol state, or an error if the segment is too damaged to count in a recovery.
     pub(super) fn undamaged(&mut self) -> Result<&mut Segment, SegmentError> {
         if self.damaged {
             return Err(SegmentError::Disk(String::from(DAMAGED)));
@@ -186,15 +188,15 @@ impl CellState {
         self.sound()
     }
 
-    /// Why a recovery would not count it. Having all that its peers told it of is not enough.
+    /// Why the segment does not count towards a recovery's quorum, if so. Catching up from peers alone does not clear damage.
     pub(super) fn why_uncounted(&self) -> Option<String> {
         self.trouble
             .clone()
             .or_else(|| self.damaged.then(|| String::from(DAMAGED)))
     }
 
-    /// A writer has just told how far the log is complete: a segment that reaches that far is verified, and a damaged one is
-    /// whole again. True when that is to be stored.
+    /// Marks the segment as verified and undamaged if it has reached the durable point that a writer just announced. True if the
+    /// change must be persisted.
     pub(super) fn is_whole_again(&mut self) -> bool {
         let is_filled = self.core.scl() >= self.core.complete().tail;
         self.is_unverified &= !is_filled;

@@ -23,7 +23,7 @@ const TURNS_APART: u64 = 10;
 const SCRUBBED_PAGES: usize = 64;
 /// Minimum time budget for reclaiming space in each poll.
 const RECLAIM_FOR: Duration = Duration::from_millis(250);
-/// Formerly shared pages that a segment takes over in each poll: some MiB a second.
+/// Pages per poll that a segment merges from a clone layer that is no longer shared: some MiB a second.
 const FOLDED_PAGES: usize = 1_024;
 
 /// A segment's offset in the coalescing schedule, in polls. It staggers nodes that were started together.
@@ -52,7 +52,8 @@ impl SegmentHost {
                         self.coalesce(&cell).await;
                     }
                 }
-                // Under a heavy load, dead pages come as fast as records are coalesced.
+                // Reclaim space for as long as coalescing took: under heavy load, obsolete pages pile up as fast as records are
+                // coalesced.
                 self.reclaim(RECLAIM_FOR.max(begun.elapsed())).await;
                 scrubbed = self.scrub(scrubbed).await;
                 folded = self.fold(folded).await;
@@ -83,7 +84,7 @@ impl SegmentHost {
 
     pub(super) async fn coalesce(&self, cell: &Arc<Cell>) {
         if cell.lock().pulling && cell.rebasing.try_lock().is_err() {
-            // A filling takes minutes, and other segments wait for their turn.
+            // Skip a segment that is being rebuilt. Waiting for its lock could hold up the other segments for minutes.
             return;
         }
         let _rebasing = cell.rebasing.lock().await;
@@ -108,7 +109,7 @@ impl SegmentHost {
             let records_from = self.holds.records_from(&cell.id.volume);
             let up_to = state.core.coalescible(records_from.unwrap_or(vdl).min(vdl));
             let points = self.holds.points(&cell.id.volume);
-            // Old versions go with their views, also when nothing is written.
+            // Old page versions must be dropped when their views end, even if no new records arrive.
             let is_held = |point: &Lsn| points.contains(point);
             if up_to <= state.core.base() && state.kept_for.iter().all(is_held) {
                 return;
@@ -118,7 +119,7 @@ impl SegmentHost {
                 .copied()
                 .filter(|point| *point < up_to)
                 .collect();
-            // A base must not come back without the VDL that is at or above it.
+            // Persist the state first: after a crash, the pages' base LSN must not be above the stored VDL.
             let stored = Stored {
                 state: true,
                 ..Stored::default()
@@ -151,7 +152,8 @@ impl SegmentHost {
         }
     }
 
-    /// Takes back some of the pages that segments shared with others that are gone; where to go on in which segment.
+    /// Merges some pages from clone layers that are no longer shared into their segments. Returns where to resume in each
+    /// segment.
     async fn fold(&self, from: BTreeMap<SegmentId, PageId>) -> BTreeMap<SegmentId, PageId> {
         let mut next = BTreeMap::new();
         let foldable = self.store.foldable();

@@ -18,7 +18,8 @@ pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 const COPIED_BYTES_MAX: usize = 4 << 20;
 
 impl SegmentHost {
-    /// Gets the pages of one of these peers, unless a sibling does that for the node. True if the segment has gained by it.
+    /// Rebuilds the segment's pages from one of these peers, unless a sibling on this node keeps the pages. True if the segment
+    /// made progress.
     pub(super) async fn fill(&self, cell: &Arc<Cell>, peers: &[(SegmentId, Place)]) -> bool {
         let _rebasing = cell.rebasing.lock().await;
         if matches!(
@@ -45,7 +46,8 @@ impl SegmentHost {
         false
     }
 
-    /// Whether a peer's pages reach this segment's log. Asking for the pages themselves would keep the peer from getting there.
+    /// Whether a peer has coalesced up to this segment's base LSN. It queries the status, because requesting pages would pause
+    /// the peer's coalescing.
     async fn can_fill(&self, cell: &Cell, peer: &SegmentId, place: &Place) -> bool {
         if place.node == self.own && !self.has_pages(peer) {
             return false;
@@ -116,7 +118,7 @@ impl SegmentHost {
         }
     }
 
-    /// Learns what a peer knows whose pages have reached `base`.
+    /// Fetches the VDL and truncation history of the peer whose pages were copied up to `base`.
     async fn learn_from_peer(
         &self,
         cell: &Arc<Cell>,
@@ -137,7 +139,7 @@ impl SegmentHost {
             .call(&place.node, place.address, PULL, &question, CALL_TIMEOUT);
         let answer: Pulled = call.await.map_err(|e| SegmentError::Disk(e.to_string()))?;
         let pulled = answer?;
-        // The pages may have come from its keeper.
+        // The peer's VDL may be below `base` if a sibling on its node served the pages.
         if pulled.complete.vdl < base {
             return Err(SegmentError::Behind(pulled.complete.tail));
         }
@@ -175,7 +177,7 @@ impl SegmentHost {
         let cell = self.page_holder(&from.segment)?;
         cell.lock().pin();
         let _hurry = self.store.hurry();
-        // Pages are as of the base only between two rounds of coalescing.
+        // Lock out coalescing: the pages match the base LSN only between its rounds.
         let _rebasing = cell.rebasing.lock().await;
         let (base, complete) = {
             let mut state = cell.lock();

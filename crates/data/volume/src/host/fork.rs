@@ -19,8 +19,8 @@ pub struct Fork {
     pub complete: Complete,
     /// The view that holds this VDL until all segments are made.
     pub view: u64,
-    /// Whether it may begin with nothing when it cannot be forked: a write quorum of its group was made. It then takes pages
-    /// and records from these.
+    /// Whether the segment may start empty if it cannot be cloned. That is allowed once a write quorum of its group exists, from
+    /// which it then catches up.
     pub or_empty: bool,
 }
 
@@ -31,7 +31,7 @@ struct Source {
 }
 
 impl SegmentHost {
-    /// Puts a fork on disk. None when it cannot be made yet.
+    /// Creates a cloned segment on disk. None if that is not possible yet.
     pub(super) async fn make_fork(
         &self,
         segment: &SegmentId,
@@ -57,7 +57,7 @@ impl SegmentHost {
         }
     }
 
-    /// Whether a segment was forked to its end: its state is the last that is put there.
+    /// Whether a segment's cloning has completed. Its state is written last, and so marks completion.
     fn is_forked(&self, segment: &SegmentId) -> Result<bool, HostError> {
         let is_there = self.store.has(segment);
         Ok(is_there && self.store.found(segment)?.state.is_some())

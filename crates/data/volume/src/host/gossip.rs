@@ -17,7 +17,8 @@ use crate::store::Following;
 
 /// Maximum interval between polls for segments' missing records.
 const POLL_EVERY: Duration = Duration::from_millis(500);
-/// A failover waits for these pulls, so a peer that is cut off must not hold up the next one.
+/// The short timeout of the first attempt to pull records. A failover waits for these pulls, so an unreachable peer must not
+/// delay asking the next.
 const FIRST_TIMEOUT: Duration = Duration::from_millis(500);
 /// Bytes of records in one answer.
 const PULLED_BYTES_MAX: usize = 4 << 20;
@@ -52,7 +53,7 @@ impl SegmentHost {
             let began = Instant::now();
             let mut sources = self.pull_records(&cell, FIRST_TIMEOUT).await;
             if began.elapsed() >= FIRST_TIMEOUT {
-                // The only peer that has the records may be slow.
+                // Retry with the full timeout: the only peer that has the records may be slow.
                 sources = self.pull_records(&cell, CALL_TIMEOUT).await;
             }
             if sources.is_empty() && self.pages_duty(&cell.id) == PagesDuty::Fetch {
@@ -68,7 +69,8 @@ impl SegmentHost {
         }
     }
 
-    /// Asks one peer after the other until nothing is lacking, or none had anything. Returns those that have the rest in pages.
+    /// Pulls missing records from one peer after another, until none is missing or no peer helps. Returns the peers that have
+    /// coalesced the rest into pages.
     async fn pull_records(&self, cell: &Cell, timeout: Duration) -> Vec<(SegmentId, Place)> {
         let mut without_gain = 0;
         let mut in_pages = Vec::new();
@@ -103,7 +105,7 @@ impl SegmentHost {
         in_pages
     }
 
-    /// True when the chain has become longer.
+    /// Stores records pulled from a peer. True if the segment's gapless chain grew.
     fn take_pulled(&self, cell: &Cell, pulled: PulledRecords) -> Result<bool, SegmentError> {
         let mut state = cell.lock();
         let before = state.core.scl();
@@ -114,7 +116,7 @@ impl SegmentHost {
         Ok(state.core.scl() > before)
     }
 
-    /// Gives a peer what follows its chain.
+    /// Handles a peer's gossip request: returns the records after its SCL.
     pub(super) async fn give_records(self: Arc<Self>, from: PullFrom) -> Result<Pulled, String> {
         Ok(self.records_for(from).await)
     }
@@ -137,7 +139,7 @@ impl SegmentHost {
             Following::Records(records) => (records, false),
             Following::Gone { .. } => (Vec::new(), true),
         };
-        // A peer must not be the only one that has on disk what it was given from here.
+        // Sync before replying, so that the peer never receives data that this segment could still lose.
         self.store.synced(handed).await.map_err(|e| disk(&e))?;
         Ok(PulledRecords {
             history,

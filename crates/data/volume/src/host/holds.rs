@@ -33,7 +33,7 @@ impl Holds {
                     keeps: hold.keeps,
                     until,
                 });
-                // A view whose records are kept is renewed as one whose pages are.
+                // A renewal never downgrades a hold on records, although it asks only for pages.
                 if hold.keeps == Keeps::Records {
                     held.keeps = Keeps::Records;
                 }

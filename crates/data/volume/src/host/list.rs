@@ -7,7 +7,7 @@ use crate::host::cell::disk;
 use crate::host::segment_host::SegmentHost;
 use crate::protocol::{Lsn, PageId};
 
-/// Pages of one answer. They travel as runs.
+/// Maximum pages listed in one response. They are encoded as ranges.
 const PAGES_MAX: usize = 64 << 10;
 
 impl SegmentHost {

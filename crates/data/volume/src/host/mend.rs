@@ -18,12 +18,12 @@ impl SegmentHost {
         version: Lsn,
     ) -> Result<(), SegmentError> {
         tracing::warn!(segment = %cell.id, %page, %version, "a page is damaged and is fetched from a peer");
-        // A peer whose copy is damaged too asks back.
+        // Fail instead of waiting for the lock: a peer whose copy is damaged too would request the page back, and deadlock.
         let Ok(_one) = cell.mending.try_lock() else {
             return Err(SegmentError::Disk(format!("page {page} is damaged")));
         };
         let _hurry = self.store.hurry();
-        // Peers no longer read at an old version's LSN, even if the page has not changed since.
+        // Also try the newest LSN: peers may no longer serve the damaged version's LSN, even if the page is unchanged since.
         let newest = cell.lock().core.coalescible(Lsn(u64::MAX));
         for at in [version, newest] {
             let Some(bytes) = self.page_of_peer(cell, page, at).await else {

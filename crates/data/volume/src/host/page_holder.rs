@@ -61,7 +61,7 @@ impl SegmentHost {
         }
     }
 
-    /// Drops a segment's pages, and the records that the keeper has in pages. The caller holds `Cell::rebasing`.
+    /// Drops a segment's pages, and the records that its page-holding sibling has coalesced. The caller holds `Cell::rebasing`.
     pub(super) async fn rely_on(
         &self,
         cell: &Arc<Cell>,

@@ -153,7 +153,7 @@ impl SegmentHost {
         cells.values().cloned().collect()
     }
 
-    /// The volumes of which segments lie here, or did: those of a node that came back with nothing as well.
+    /// The volumes with segments on this node, including those whose segments it has lost.
     #[must_use]
     pub fn volumes(&self) -> BTreeSet<VolumeId> {
         let lost = self.lost.lock().expect("no holder panics").clone();

@@ -28,10 +28,10 @@ pub enum PartError {
     /// The file cannot be read or written.
     #[error("a file of pages: {0}")]
     Io(#[from] io::Error),
-    /// It is not what was written.
+    /// The file is corrupt.
     #[error("a file of pages is damaged: {0}")]
     Damaged(&'static str),
-    /// A later version wrote it.
+    /// The file has a newer, unknown format version.
     #[error("a file of pages has the unknown version {0}")]
     Version(u32),
 }

@@ -22,7 +22,8 @@ pub struct PageSink {
 }
 
 impl PageSink {
-    /// Discards what an earlier attempt has left, as `present`, a view of the volume from after its opening, has it.
+    /// Creates a sink, and discards the pages that an earlier attempt left. `present` is a view of the volume from after it was
+    /// opened.
     ///
     /// # Errors
     /// When the volume cannot be read or written.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// The longest content. It is above the spans of the largest page.
 const PLAIN_BYTES_MAX: usize = 1 << 20;
 
-/// The length of the content in four bytes, then one LZ4 block.
+/// Compressed bytes: the uncompressed length in four bytes, then one LZ4 block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Compressed(pub(crate) Bytes);
 

@@ -11,32 +11,32 @@ use super::{Lsn, RecordHeader, VolumeEpoch};
 /// Where a writer's recovery ended: the truncation range from `at` to `start`, both excluded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cut {
-    /// The writer that cut.
+    /// The epoch of the writer whose recovery truncated the log.
     pub epoch: VolumeEpoch,
-    /// The VDL that it found: records of lower epochs above it are void.
+    /// The durable LSN (VDL) that the recovery found. Records of lower epochs above it are void.
     pub at: Lsn,
-    /// The first LSN that it handed out.
+    /// The first LSN that the new writer allocated.
     pub start: Lsn,
 }
 
-/// All cuts, oldest first.
+/// The log truncations (cuts) of all recoveries, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CutHistory(Vec<Cut>);
 
 impl CutHistory {
-    /// The epoch of the last cut; 0 when there is none.
+    /// The epoch of the latest log truncation; 0 if there was none.
     #[must_use]
     pub fn epoch(&self) -> VolumeEpoch {
         self.0.last().map_or(VolumeEpoch(0), |cut| cut.epoch)
     }
 
-    /// The last cut.
+    /// The latest log truncation.
     #[must_use]
     pub fn last(&self) -> Option<Cut> {
         self.0.last().copied()
     }
 
-    /// This history and one more cut. Cuts that the new one covers are left out.
+    /// Returns this history with one more log truncation. Earlier truncations that the new one covers are dropped.
     #[must_use]
     pub fn with(&self, cut: Cut) -> CutHistory {
         assert!(cut.epoch > self.epoch(), "epochs rise");
@@ -48,7 +48,7 @@ impl CutHistory {
         CutHistory(cuts)
     }
 
-    /// The history of what lies at or below a VDL: later cuts do not concern that.
+    /// The part of the truncation history that affects the log at or below `vdl`.
     #[must_use]
     pub fn up_to(&self, vdl: Lsn) -> CutHistory {
         let cuts = self.0.iter().copied();
@@ -63,14 +63,14 @@ impl CutHistory {
             .any(|cut| header.epoch < cut.epoch && header.lsn > cut.at)
     }
 
-    /// The LSN that follows this one in the log, as numbers are handed out without gaps between cuts.
+    /// The LSN of the next record in the log. LSNs are consecutive, except where a recovery truncated the log.
     #[must_use]
     pub fn following(&self, lsn: Lsn) -> Lsn {
         let cut = self.0.iter().rev().find(|cut| cut.at == lsn);
         cut.map_or(lsn.next(), |cut| cut.start)
     }
 
-    /// The cuts.
+    /// The log truncations, oldest first.
     #[must_use]
     pub fn cuts(&self) -> &[Cut] {
         &self.0

@@ -9,7 +9,7 @@ use super::{CutHistory, Lsn, MembershipEpoch, Record, RecordHeader, VolumeEpoch}
 pub struct Speaker {
     /// The writer's epoch.
     pub epoch: VolumeEpoch,
-    /// The group's membership that it counts quorums of.
+    /// The version of the group's membership by which the writer counts quorums.
     pub membership: MembershipEpoch,
 }
 
@@ -18,11 +18,12 @@ pub struct Speaker {
 pub struct Complete {
     /// The volume's VDL.
     pub vdl: Lsn,
-    /// The group's last record at or below it.
+    /// The group's last record at or below `vdl`.
     pub tail: Lsn,
 }
 
-/// Records for a segment. Without records it tells what is complete and asks how far the segment is.
+/// A request to append records to a segment. Without records it is a heartbeat, which announces the VDL and asks for the
+/// segment's progress.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Append {
     /// The sending writer.
@@ -33,12 +34,12 @@ pub struct Append {
     pub records: Vec<Record>,
 }
 
-/// A segment's promise to take no records of lower epochs, and what it has.
+/// A segment's reply to being sealed: it rejects lower epochs from here on, and reports its records and state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sealed {
-    /// How far the segment's chain reaches.
+    /// The segment complete LSN: the end of the segment's gapless chain of records.
     pub scl: Lsn,
-    /// The history that it has adopted.
+    /// The history of log truncations that the segment has adopted.
     pub history: CutHistory,
     /// The VDL and group tail that a writer last announced.
     pub complete: Complete,
@@ -46,36 +47,37 @@ pub struct Sealed {
     pub headers: Vec<RecordHeader>,
 }
 
-/// Takes over a history, and tells how far the group's log reaches after it.
+/// A request that a segment adopt a new writer's log truncations. It also gives the end of the group's log after them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Adopt {
     /// The writer that sends the history.
     pub speaker: Speaker,
-    /// All cuts, the writer's own last.
+    /// All log truncations, ending with the sending writer's own.
     pub history: CutHistory,
-    /// The group's last record at or below the last cut: the segment asks its peers for what it lacks of it.
+    /// The group's last record that survives the latest truncation. The segment pulls any missing records up to it from its
+    /// peers.
     pub tail: Lsn,
 }
 
-/// A segment asks a peer for what follows its own chain.
+/// A gossip request for the records after the end of the requester's gapless chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pull {
-    /// The epoch of the asker's history.
+    /// The epoch of the latest log truncation that the requester knows.
     pub history: VolumeEpoch,
-    /// How far its chain reaches.
+    /// The end of the requester's gapless chain of records.
     pub scl: Lsn,
 }
 
 /// Why a segment rejects a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
-    /// It has promised to take nothing below this epoch.
+    /// The segment has promised to reject writers below this epoch.
     #[error("another writer has epoch {0}")]
     Epoch(VolumeEpoch),
     /// The group's membership has changed.
     #[error("the group's membership is at {0}")]
     Membership(MembershipEpoch),
-    /// The writer's history has to be adopted first.
+    /// The segment must first adopt the writer's history of log truncations.
     #[error("the writer's history is not adopted")]
     NotAdopted,
 }

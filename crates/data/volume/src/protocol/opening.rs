@@ -1,4 +1,5 @@
-//! A new writer takes a volume over: seals, finds VDL, cuts, has it adopted, waits for what is missing. Pure.
+//! A new writer's recovery of a volume. It fences the segments, finds the durable LSN (VDL), truncates the log there, and waits
+//! until a write quorum has all that is kept. Pure.
 //!
 //! ```text
 //!  Sealing ── a write quorum of every group has promised ──► Adopting ── a write quorum of every group
@@ -41,7 +42,7 @@ impl Group {
             .is_write_quorum(&self.sealed.keys().copied().collect())
     }
 
-    /// Whether no further answer can show an acknowledged record.
+    /// Whether the replies so far must include every acknowledged record: a verified read quorum has replied, or all copies have.
     fn has_heard_enough(&self) -> bool {
         let sealed: BTreeSet<u32> = self.sealed.keys().copied().collect();
         self.membership
@@ -59,7 +60,7 @@ pub struct Opening {
     epoch: VolumeEpoch,
     sizes: GroupSizes,
     groups: BTreeMap<GroupIndex, Group>,
-    /// The history with the own cut, once it is decided.
+    /// The truncation history including this recovery's own truncation, once that is decided.
     decided: Option<CutHistory>,
 }
 
@@ -70,12 +71,12 @@ pub struct Found {
     pub history: CutHistory,
     /// The last consistency point below the first hole.
     pub vdl: Lsn,
-    /// Each group's last record at or below it.
+    /// Each group's last record at or below `vdl`.
     pub tails: BTreeMap<GroupIndex, Lsn>,
 }
 
 impl Opening {
-    /// Begins at an epoch that nobody else was given.
+    /// Starts a recovery at an epoch that no other writer was given.
     #[must_use]
     pub fn begin(
         epoch: VolumeEpoch,
@@ -126,7 +127,7 @@ impl Opening {
         self.groups.iter().flat_map(of_group).collect()
     }
 
-    /// A segment has promised.
+    /// Records a segment's promise to reject older epochs, and the records that it reported.
     pub fn sealed(&mut self, index: GroupIndex, copy: u32, sealed: Sealed) {
         if self.decided.is_some() {
             return;
@@ -138,7 +139,8 @@ impl Opening {
         self.decide_if_heard();
     }
 
-    /// A segment may lack what it once acknowledged. It has promised, or has answered that it is lost or damaged.
+    /// Records the reply of a segment that may have lost acknowledged records: it was sealed but is unverified, or is lost or
+    /// damaged.
     pub fn unverified(&mut self, index: GroupIndex, copy: u32, sealed: Option<Sealed>) {
         if let Some(group) = self.groups.get_mut(&index) {
             group.unverified.insert(copy);
@@ -147,20 +149,20 @@ impl Opening {
         self.decide_if_heard();
     }
 
-    /// Whether the cut waits only for segments that no write quorum needs.
+    /// Whether recovery has its write quorums, and only waits for further segments before it truncates the log.
     #[must_use]
     pub fn awaits_stragglers(&self) -> bool {
         self.decided.is_none() && self.groups.values().all(Group::is_sealed)
     }
 
-    /// Cuts the log without those segments.
+    /// Truncates the log without waiting for the remaining segments.
     pub fn give_up_stragglers(&mut self) {
         if self.awaits_stragglers() {
             self.decide();
         }
     }
 
-    /// A segment has adopted the history, and reaches this far.
+    /// Records that a segment has adopted the new truncation history, and that its gapless log ends at `scl`.
     pub fn adopted(&mut self, index: GroupIndex, copy: u32, scl: Lsn) {
         if self.decided.is_none() {
             return;
@@ -198,7 +200,7 @@ impl Opening {
         ))
     }
 
-    /// Where the recovery has come to, for whoever waits.
+    /// Describes the recovery's progress, for status reports.
     #[must_use]
     pub fn progress(&self) -> String {
         let sealed = |group: &Group| group.sealed.len();
@@ -236,7 +238,7 @@ impl Opening {
                 group.tail = *tail;
             }
         }
-        // Above whatever the writer before can have handed out: it stood at its VDL or at its own start.
+        // Start above any LSN that the previous writer can have allocated: its VDL or first LSN, plus the allocation limit.
         let stood = found.history.last().map_or(Lsn(0), |cut| cut.start);
         self.decided = Some(found.history.with(Cut {
             epoch: self.epoch,

@@ -12,18 +12,18 @@ use super::Lsn;
 pub struct Sibling {
     /// Its number in the group.
     pub copy: u32,
-    /// Its last record that is in pages.
+    /// The LSN up to which the segment's records are coalesced into pages.
     pub base: Lsn,
     /// The state of its pages.
     pub pages: PagesState,
 }
 
-/// Whether a segment has pages; the better keeper first.
+/// Whether a segment has pages. Earlier variants are preferred as the node's page holder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PagesState {
     /// It has all pages up to its base.
     Whole,
-    /// It is copying them from a peer.
+    /// The segment is copying pages from a peer.
     Filling,
     /// It has only its log.
     Absent,
@@ -34,7 +34,7 @@ pub enum PagesState {
 pub enum PagesDuty {
     /// Turn its records into its own pages.
     Coalesce,
-    /// Keep no pages, and drop the records up to this keeper's base.
+    /// Keep no pages, and drop the records that this sibling has already coalesced into its pages.
     RelyOn(Sibling),
     /// Copy pages from a peer: no segment of this node has any.
     Fetch,
@@ -42,8 +42,8 @@ pub enum PagesDuty {
     Wait,
 }
 
-/// Decides for `own`, which is among `siblings`. No segment gives up pages for a keeper that may leave the group:
-/// `stays` says whether a copy is in every set of the membership.
+/// Decides whether the segment `own`, one of `siblings`, keeps pages on this node. It never relies on a sibling that may leave
+/// the group: `stays` says whether a copy is in every membership set.
 #[must_use]
 pub fn decide_pages(own: Sibling, siblings: &[Sibling], stays: impl Fn(u32) -> bool) -> PagesDuty {
     let best = siblings

@@ -85,7 +85,8 @@ impl Membership {
         self.sets.iter().map(of_set).min().unwrap_or_default()
     }
 
-    /// Puts a new copy beside one that is suspect. None when a change is under way already, or the copies do not fit.
+    /// Starts replacing a suspect copy, by adding a second membership set with the new copy. None if a change is under way, or
+    /// the copy numbers are invalid.
     #[must_use]
     pub fn doubled(&self, suspect: u32, new: u32) -> Option<Membership> {
         let [set] = &self.sets[..] else { return None };
@@ -146,7 +147,7 @@ mod tests {
                 assert!(writes.iter().all(|o| !o.is_disjoint(w)), "{m:?} {w:?}");
             }
         }
-        // Steps that follow one another: writers of either meet.
+        // The write quorums of consecutive memberships must intersect.
         for (a, b) in [(0, 1), (1, 2), (1, 3)] {
             let all = subsets(&steps[1].copies());
             for w in all.iter().filter(|s| steps[a].is_write_quorum(s)) {

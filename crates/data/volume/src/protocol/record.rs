@@ -43,9 +43,9 @@ pub enum Change {
     Image(Bytes),
     /// Makes the page all zeros and frees its space.
     Discard,
-    /// As `Image`. Format 2.
+    /// An LZ4-compressed `Image`, from volume format 2 on.
     CompressedImage(Compressed),
-    /// As `Spans`. Format 2.
+    /// LZ4-compressed `Spans`, from volume format 2 on.
     CompressedSpans(Compressed),
 }
 
@@ -109,7 +109,7 @@ impl Change {
         )
     }
 
-    /// The same change in format 2.
+    /// The same change in compressed form (volume format 2), where that is worthwhile.
     #[must_use]
     pub fn compressed(self) -> Change {
         match &self {
@@ -124,7 +124,7 @@ impl Change {
         }
     }
 
-    /// The same change in format 1; none if it is damaged.
+    /// The same change uncompressed (volume format 1); none if it is corrupt.
     #[must_use]
     pub fn plain(self) -> Option<Change> {
         Some(match self {

@@ -34,8 +34,8 @@ pub struct SegmentState {
 pub struct Stored {
     /// Whether `Segment::state` has changed.
     pub state: bool,
-    /// Cuts that made records void: those above the LSN whose epoch is lower are to be dropped, of those that are stored
-    /// already. A later history may bring some of them back.
+    /// Log truncations to apply: drop the stored records above each LSN whose epoch is lower. A later history may make some valid
+    /// again.
     pub discard: Vec<(Lsn, VolumeEpoch)>,
     /// The indices of the message's records that must be stored.
     pub records: Vec<usize>,
@@ -47,7 +47,7 @@ pub struct Segment {
     state: SegmentState,
     base: Lsn,
     held: BTreeMap<Lsn, RecordHeader>,
-    /// Held records beyond a gap, by what they follow.
+    /// The records received after a gap, keyed by their predecessor's LSN.
     beyond: BTreeMap<Lsn, Lsn>,
     scl: Lsn,
     /// How far the group's log is known to reach.
@@ -55,8 +55,8 @@ pub struct Segment {
 }
 
 impl Segment {
-    /// A segment as its store found it: the state last written, the LSN up to which pages have everything, and the headers
-    /// above it. Headers below it, or void, are left out: a store may be behind with dropping them.
+    /// Restores a segment from disk: the state last written, the LSN up to which pages have everything, and the headers above it.
+    /// Headers below it, or void, are left out: a store may be behind with dropping them.
     #[must_use]
     pub fn found(
         state: SegmentState,
@@ -162,7 +162,7 @@ impl Segment {
         }
     }
 
-    /// Takes a writer's history over.
+    /// Adopts a new writer's history of log truncations, and drops the records that it voids.
     ///
     /// # Errors
     /// As `append`.
@@ -174,8 +174,8 @@ impl Segment {
         Ok(stored)
     }
 
-    /// How far records may become pages while views at `read_point` and above are read: the last record of the chain
-    /// at or below it that is complete.
+    /// The LSN up to which records may be coalesced into pages: the last durable record of the gapless chain at or below
+    /// `read_point`.
     #[must_use]
     pub fn coalescible(&self, read_point: Lsn) -> Lsn {
         let up_to = read_point.min(self.state.complete.vdl).min(self.scl);
@@ -209,16 +209,16 @@ impl Segment {
         }
     }
 
-    /// The history, for a peer that has an older one.
+    /// The history of log truncations, if the requesting peer's is older.
     #[must_use]
     pub fn history_for(&self, pull: Pull) -> Option<CutHistory> {
         let history = &self.state.history;
         (history.epoch() > pull.history).then(|| history.clone())
     }
 
-    /// Takes what a peer sent: a newer history first, then the records that it does not make void. `reached` is the peer's own
-    /// knowledge of what is complete. It has to answer a question that was asked since the segment was found: what it leaves
-    /// out because the asker knew it may have been lost since.
+    /// Applies a peer's gossip reply: first a newer truncation history, then the records that it does not void. `reached` is the
+    /// durable point that the peer knows. The request must date from after this segment's last restart: the peer omits what the
+    /// requester had, which a restart may have lost.
     pub fn pulled<'a>(
         &mut self,
         history: Option<&CutHistory>,
@@ -309,7 +309,7 @@ impl Segment {
         self.tail = self.tail.max(complete.tail);
     }
 
-    /// Holds a record that is not held and not void. False when it is of no use.
+    /// Adds a record. False if it is a duplicate, void, or otherwise not needed.
     fn take(&mut self, header: RecordHeader) -> bool {
         let is_new = header.lsn > self.base && !self.held.contains_key(&header.lsn);
         if !is_new || self.state.history.is_void(&header) {
@@ -334,7 +334,7 @@ impl Segment {
         }
     }
 
-    /// Works the chain out anew.
+    /// Recomputes the gapless chain of records and its end.
     fn relink(&mut self) {
         self.scl = self.base;
         self.beyond = self

@@ -9,9 +9,9 @@ use super::{GroupIndex, PageId};
 
 /// A volume has this many groups of its first size before it gets larger ones.
 pub const EVEN_GROUPS: u32 = 64;
-/// From then on the size doubles after this many groups.
+/// Beyond the first `EVEN_GROUPS`, the size of protection groups doubles after every this many groups.
 const GROUPS_OF_A_SIZE: u64 = 32;
-/// A segment is repaired as a whole, so the doubling ends.
+/// How often the size of protection groups may double. It is capped because a segment is repaired as a whole.
 const DOUBLINGS_MAX: u32 = 6;
 
 /// The sizes of a volume's groups.

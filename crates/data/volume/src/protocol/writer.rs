@@ -21,7 +21,7 @@ struct Group {
     membership: Membership,
     /// The last record handed out.
     last: Lsn,
-    /// How far each copy's chain reaches.
+    /// The end of each copy's gapless chain of records (its SCL).
     reached: BTreeMap<u32, Lsn>,
     /// PGCL: how far a write quorum reaches.
     complete: Lsn,
@@ -73,7 +73,7 @@ pub struct RecoveredGroup {
 }
 
 impl Writer {
-    /// A writer that goes on after its recovery. The history's last cut is its own.
+    /// Creates the writer after its recovery. The history's last log truncation must be this writer's own.
     #[must_use]
     pub fn recovered(
         history: CutHistory,
@@ -125,7 +125,7 @@ impl Writer {
         self.vdl
     }
 
-    /// Every record at or below it is at a write quorum of its group.
+    /// The volume complete LSN: every record at or below it has reached a write quorum of its group.
     #[must_use]
     pub fn vcl(&self) -> Lsn {
         self.vcl
@@ -203,7 +203,7 @@ impl Writer {
         Ok((index, header))
     }
 
-    /// A copy says how far its chain reaches. True when VDL rises.
+    /// Records a copy's acknowledged position (SCL). True if the volume's durable LSN advances.
     pub fn reached(&mut self, index: GroupIndex, copy: u32, scl: Lsn) -> bool {
         let Some(group) = self.groups.get_mut(&index) else {
             return false;
@@ -216,8 +216,8 @@ impl Writer {
         self.recount(index)
     }
 
-    /// A copy has lost what it had, or begins anew: it reaches this far only. Report any progress beyond its known position
-    /// through `reached`, which counts quorums.
+    /// Lowers a copy's known position after it has lost records or restarted empty. Report progress through `reached` instead,
+    /// which counts quorums.
     pub fn fell_back(&mut self, index: GroupIndex, copy: u32, scl: Lsn) {
         if let Some(group) = self.groups.get_mut(&index) {
             let reached = group.reached.entry(copy).or_default();
@@ -225,7 +225,7 @@ impl Writer {
         }
     }
 
-    /// Counts quorums of another membership from here on. True when VDL rises.
+    /// Switches a group to a new membership for counting quorums. True if the volume's durable LSN advances.
     pub fn change_membership(&mut self, index: GroupIndex, membership: Membership) -> bool {
         let Some(group) = self.groups.get_mut(&index) else {
             return false;
@@ -297,7 +297,7 @@ impl Writer {
         group.map_or(Lsn(0), |group| group.complete)
     }
 
-    /// How far every copy of the group reaches that counts.
+    /// The LSN that all copies in the group's membership have reached.
     #[must_use]
     pub fn all_have(&self, index: GroupIndex) -> Lsn {
         let Some(group) = self.groups.get(&index) else {
@@ -308,7 +308,8 @@ impl Writer {
         reached.min().unwrap_or_default()
     }
 
-    /// Whether the group with the second of two sets alone would have everything: then the replaced copy may go.
+    /// Whether a replacement copy has caught up, so that the new membership alone has all durable records and the old copy may
+    /// go.
     #[must_use]
     pub fn is_filled(&self, index: GroupIndex) -> bool {
         let Some(group) = self.groups.get(&index) else {
@@ -317,8 +318,8 @@ impl Writer {
         let settled = group.membership.settled(true);
         settled.is_some_and(|settled| {
             let second = &settled.sets[0];
-            // It must have been heard of even in a group without records: else it has promised nothing, and with some such copies
-            // a writer that was replaced would have a quorum.
+            // The new copy must have replied, even in a group without records. Otherwise it has not promised this epoch, and such
+            // copies could give a replaced writer a quorum.
             let every = second
                 .difference(&group.membership.sets[0])
                 .all(|new| group.reached.get(new).is_some_and(|lsn| *lsn >= group.tail));

@@ -26,7 +26,7 @@ const COMPRESSED_VERSION: u32 = 2;
 const END: u8 = 0;
 const RECORD: u8 = 1;
 const TIME_MARK: u8 = 2;
-/// Longest record: spans of the largest page, each of one byte, take nine bytes for each second one.
+/// Maximum size of an encoded record. The worst case changes every second byte of the largest page, at nine bytes for each span.
 const RECORD_BYTES_MAX: u32 = 1 << 20;
 /// Longest name of a volume.
 const VOLUME_BYTES_MAX: u32 = 1 << 10;
@@ -37,10 +37,10 @@ pub enum RedoError {
     /// The file cannot be read or written.
     #[error("a file of the log: {0}")]
     Io(#[from] io::Error),
-    /// It is not what was written.
+    /// The file is corrupt.
     #[error("a file of the log is damaged: {0}")]
     Damaged(&'static str),
-    /// A later version wrote it.
+    /// The file has a newer, unknown format version.
     #[error("a file of the log has the unknown version {0}")]
     Version(u32),
 }

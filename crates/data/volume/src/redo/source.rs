@@ -22,7 +22,7 @@ const GIVEN_BYTES_MAX: usize = 4 << 20;
 /// Why the log cannot be read on.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// No segment keeps the records that follow: they are in pages alone.
+    /// The next records were coalesced into pages, and no segment has them any more.
     #[error("the segments no longer keep the log that follows LSN {0}")]
     Gone(Lsn),
     /// The records are temporarily unavailable.
@@ -65,7 +65,7 @@ impl RedoSource {
         RedoSource { finder, own }
     }
 
-    /// Goes by another layout.
+    /// Updates the placement of the volume's segments.
     pub fn set_layout(&mut self, layout: Layout) {
         self.finder.layout = layout;
     }
@@ -176,17 +176,17 @@ impl RedoSource {
     }
 }
 
-/// Whether a segment has all of its group that it was told to be complete.
+/// Whether a segment has all of its group's records up to the durable point that it last heard of.
 fn is_whole(status: &SegmentStatus) -> bool {
     status.trouble.is_none() && status.scl >= status.complete.tail
 }
 
-/// A walk along the log that is under way.
+/// A sequential read of a volume's log, in progress.
 pub struct RedoReading<'a> {
     source: &'a RedoSource,
     complete: &'a Complete,
     walk: Walk,
-    /// The last record that came of each group.
+    /// The last record received from each group.
     asked: BTreeMap<GroupIndex, Lsn>,
     /// Which of a group's holders is asked first.
     turn: usize,
@@ -228,7 +228,8 @@ impl RedoReading<'_> {
         Ok(entries)
     }
 
-    /// Asks every group of which nothing is ahead; all of them anew, and other segments first, when nothing came of that.
+    /// Fetches more records for each group that has none buffered. If none arrive, starts over for all groups with other
+    /// segments.
     async fn ask(&mut self) -> Result<(), ReadError> {
         let mut came = false;
         for (group, holders) in &self.complete.holders {

@@ -7,13 +7,13 @@ use std::collections::{BTreeMap, VecDeque};
 
 use crate::protocol::{CutHistory, GroupIndex, Lsn, Record};
 
-/// A walk along a volume's log.
+/// Merges the protection groups' records into the volume's LSN order.
 #[derive(Debug)]
 pub(super) struct Walk {
     at: Lsn,
     to: Lsn,
     history: CutHistory,
-    /// Records that were offered and are ahead, by group, ascending.
+    /// The buffered records that are not yet merged, by group, ascending.
     ahead: BTreeMap<GroupIndex, VecDeque<Record>>,
 }
 
@@ -21,9 +21,9 @@ pub(super) struct Walk {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Step {
     Record(Record),
-    /// The next record was not offered.
+    /// The next record in LSN order has not been received.
     Missing,
-    /// Everything is there.
+    /// The merge has reached its end LSN.
     End,
 }
 
@@ -44,7 +44,7 @@ impl Walk {
         self.at
     }
 
-    /// Goes by this history, unless it is older than the one that is known.
+    /// Adopts this history of log truncations, unless it is older than the known one.
     pub(super) fn learn(&mut self, history: &CutHistory) {
         if history.epoch() > self.history.epoch() {
             self.history = history.clone();
@@ -67,14 +67,14 @@ impl Walk {
         }
     }
 
-    /// Whether records of a group are ahead.
+    /// Whether any unmerged records of a group are buffered.
     pub(super) fn is_offered(&self, group: GroupIndex) -> bool {
         self.ahead
             .get(&group)
             .is_some_and(|ahead| !ahead.is_empty())
     }
 
-    /// Forgets what was offered of every group: it turned out to lack something.
+    /// Drops all buffered records, after they turned out to have a gap.
     pub(super) fn forget(&mut self) {
         self.ahead.clear();
     }

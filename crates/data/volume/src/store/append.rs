@@ -45,7 +45,7 @@ impl SegmentStore {
         Ok(queue.end())
     }
 
-    /// Has the next appends share a batch.
+    /// Returns a guard that makes the following appends share one write and fsync.
     pub(crate) fn gather(&self) -> Gathering<'_> {
         self.log().gather()
     }

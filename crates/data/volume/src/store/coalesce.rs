@@ -17,7 +17,7 @@ use super::segment_store::SegmentStore;
 /// because each batch ends with a sync, and many commits change the same page of the engine's log.
 const CHUNK_PAGES_MAX: usize = 1_024;
 const CHUNK_BYTES_MAX: usize = 4 << 20;
-/// While commits go first a batch is smaller, because it cannot rest.
+/// Maximum pages in a coalescing batch while commits have priority. It is smaller, because a batch cannot pause midway.
 const YIELDING_PAGES_MAX: usize = 128;
 
 /// Old versions that are removed with one batch, at most.
@@ -60,7 +60,7 @@ impl SegmentStore {
     ) -> Result<Lsn, StoreError> {
         let _one = segment.pages();
         let (target, kept) = {
-            // With the queue, so that no discard is between its check and its effect.
+            // Hold the log queue's lock, so that no discard is between its validation and its effect.
             let _queue = self.log().queue();
             let mut index = segment.index();
             if !index.has_pages() {
@@ -72,7 +72,7 @@ impl SegmentStore {
             (target, index.kept())
         };
         let mut pace = self.pace();
-        // First: a page that becomes zeros has no row that hides what is left of it.
+        // Remove obsolete versions first: a page that becomes zeros gets no row, so a leftover version would show through.
         self.sweep(segment, &kept, &mut pace)?;
         while self.coalesce_chunk(segment, target, &kept, &mut pace)? {}
         Ok(segment.index().coalesced_to)
@@ -97,7 +97,7 @@ impl SegmentStore {
         };
         let mut by_page: BTreeMap<PageId, Vec<Record>> = BTreeMap::new();
         for slot in &slots {
-            // Only a truncation moves a record, and then the index says where to.
+            // Retry if log truncation has moved the record: the index then has its new position.
             let record = self.attempt(|| {
                 let moved = segment.index().slot(slot.header.lsn).cloned();
                 self.record_of(segment, moved.as_ref().unwrap_or(slot))
@@ -131,7 +131,7 @@ impl SegmentStore {
         let mut before = own.map(|found| (found.version.lsn, found.version.len));
         let records = &records[records.partition_point(|record| record.header.lsn <= base)..];
         let mut previous: Option<Compressed> = None;
-        // Readers see only the result of each run.
+        // Apply consecutive records together where no reader needs the page versions between them.
         for run in records.chunk_by(|one, next| !kept.needs(one.header.lsn, next.header.lsn)) {
             let lsn = run[run.len() - 1].header.lsn;
             let start = run.iter().rposition(|record| record.change.replaces_page());
@@ -149,7 +149,7 @@ impl SegmentStore {
         Ok(())
     }
 
-    /// Adds a version after the one `before`; the newest one that then is stored.
+    /// Adds a page version that supersedes `before`. Returns the newest stored version afterwards.
     fn add_version(
         &self,
         pages: &mut PageBatch<'_>,
@@ -177,7 +177,8 @@ impl SegmentStore {
         let is_below = || self.log().progress.sound(store.is_below(&layers, page));
         let len = bytes.plain_bytes() as u64;
         if len == 0 && !is_below()? {
-            // Without a row the page is zeros. A row is needed only to hide an older version, and goes with that.
+            // A page without a row reads as zeros. A zero page needs a row only to hide an older version, and loses it with that
+            // version.
             if before.is_none() && kept.points.is_empty() {
                 return Ok(None);
             }
@@ -265,7 +266,7 @@ impl SegmentStore {
     }
 }
 
-/// The page that these records make of `under`. A compressed image goes into its file as it came from the writer.
+/// Applies these records to the base image `under`. A compressed image goes into its file as it came from the writer.
 fn result_of(
     segment: &Segment,
     under: &[u8],

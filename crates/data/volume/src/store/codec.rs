@@ -32,7 +32,7 @@ const FILE_MAGIC: [u8; 8] = *b"QvolLog\n";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct FileHeader {
     pub(super) version: u32,
-    /// Segment numbers from here on were not handed out when the file was begun.
+    /// The lowest segment number that was still unused when the file was created.
     pub(super) next_number: u32,
     pub(super) start: u64,
 }
@@ -178,7 +178,7 @@ const IMAGE: u8 = 2;
 const DISCARD: u8 = 3;
 const COMPRESSED_IMAGE: u8 = 4;
 const COMPRESSED_SPANS: u8 = 5;
-/// An encrypted change of another kind follows. Only a node's own log has these.
+/// The type tag of an encrypted change, which wraps one of another type. It appears only in a node's local log.
 const ENCRYPTED: u8 = 6;
 const PLACE_BYTES: usize = 33;
 

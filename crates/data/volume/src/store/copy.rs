@@ -21,10 +21,9 @@ pub type PagesPart = (Vec<(PageId, Lsn, Bytes)>, Option<PageId>);
 pub type Scrubbed = (Vec<(PageId, Lsn)>, Option<PageId>);
 
 impl SegmentStore {
-    /// Puts a version of a page there as a peer has it: to mend a page. Records of the page at
-    /// or below `lsn` are in it. Unless it takes the place of the very version that is damaged, reads of the segment begin at
-    /// `lsn` from then on. It is on disk once [`SegmentStore::set_base`] or a later truncation of the log has returned.
-    /// Blocks on disks.
+    /// Repairs a page by storing a peer's version of it, which includes all records at or below `lsn`. Unless it takes the place
+    /// of the very version that is damaged, reads of the segment begin at `lsn` from then on. It is on disk once
+    /// [`SegmentStore::set_base`] or a later truncation of the log has returned. Blocks on disks.
     ///
     /// # Errors
     /// When `bytes` is longer than a page, the segment is unknown or the store has stopped.
@@ -75,8 +74,8 @@ impl SegmentStore {
         self.commit(pages, coalesced_to, oldest)
     }
 
-    /// The version that a peer's page as of `at` is, if it can take the place of a damaged one: no later one is stored.
-    /// Blocks on disks.
+    /// The LSN under which a peer's page as of `at` may replace a damaged version. None if a later version is stored. Blocks on
+    /// disks.
     ///
     /// # Errors
     /// When the segment is unknown or the store has stopped.
@@ -192,8 +191,8 @@ impl SegmentStore {
         Ok((found, None))
     }
 
-    /// Says that all pages are there as of `lsn`: records at or below count as coalesced, reads begin there. All that was put
-    /// is on disk when this returns. Blocks on disks.
+    /// Completes a rebuild by declaring the pages current as of `lsn`: records at or below count as coalesced, reads begin there.
+    /// All that was put is on disk when this returns. Blocks on disks.
     ///
     /// # Errors
     /// When more is coalesced already, the segment is unknown or the store has stopped.
@@ -248,7 +247,7 @@ impl SegmentStore {
         };
         self.commit(self.page_batch(&segment), lsn, UNREADABLE)?;
         if !is_linked {
-            // The segment will report a chain that its own log cannot bring back after a crash.
+            // Persist the new base at once: the segment will report an LSN that its own log could not restore after a crash.
             self.log().progress.sound(self.inner.pages.persist())?;
         }
         let mut index = segment.index();

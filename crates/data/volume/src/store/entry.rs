@@ -45,7 +45,7 @@ pub enum Entry {
     },
 }
 
-/// How far the log reached after an append. It means something to the store that gave it, until that is closed.
+/// The end of the store's log after an append. It is valid only for the store that returned it, until that closes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position(pub(super) u64);
 
@@ -108,7 +108,7 @@ pub struct Extent {
 pub enum Following {
     /// These records follow, by LSN; none when nothing does.
     Records(Vec<Record>),
-    /// Some of what follows is in pages only: they have to be copied, or records above `above` asked for.
+    /// Some of the requested records were coalesced into pages. The requester must copy pages, or ask for records above `above`.
     Gone {
         /// Records above this are there.
         above: Lsn,

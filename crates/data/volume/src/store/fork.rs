@@ -15,19 +15,19 @@ use super::page_store::{Batch, Meta, Version};
 use super::segment::Segment;
 use super::segment_store::SegmentStore;
 
-/// How far a layer is folded.
+/// The progress of merging a formerly shared layer into a segment's own.
 enum Folded {
     /// The page to go on with.
     To(PageId),
     /// All of it.
     All,
-    /// Somebody may read older versions than its newest ones.
+    /// The layer cannot be merged yet, because a reader may still need its older page versions.
     NotYet,
 }
 
 impl SegmentStore {
-    /// Makes `copy`, which was created and holds nothing, a copy of `source` as its pages are, with `coalesced_to` the last
-    /// record in them. They share them from then on. All of it is on disk when this returns. Blocks on disks.
+    /// Clones `source` into the empty segment `copy`, sharing its pages copy-on-write. `coalesced_to` is the last record in those
+    /// pages. The clone is durable on return. Blocks on disks.
     ///
     /// # Errors
     /// When `source` has coalesced less or more, `copy` holds something, `source` reads through too many layers already, one
@@ -94,7 +94,7 @@ impl SegmentStore {
         Ok(())
     }
 
-    /// The segments that are the last to use the layer below theirs.
+    /// The segments whose next lower layer is no longer shared, and so can be merged into their own.
     #[must_use]
     pub fn foldable(&self) -> Vec<SegmentId> {
         let users = self.layers_in_use();
@@ -111,8 +111,8 @@ impl SegmentStore {
         all
     }
 
-    /// Takes up to `pages_max` pages from `from` on out of a layer that the segment shares with nobody any more into its own;
-    /// where to go on, none when there is nothing to do or it is done. Blocks on disks.
+    /// Merges up to `pages_max` pages from a no longer shared layer into the segment's own, starting at `from`. Returns where to
+    /// resume; none when done. Blocks on disks.
     ///
     /// # Errors
     /// `BadPage` when one is damaged; else when the segment is unknown or the store has stopped.
@@ -186,7 +186,7 @@ impl SegmentStore {
             let own = own.take_while(|own| own.as_ref().is_ok_and(|v| v.page == version.page));
             let own: Vec<Version> = progress.sound(own.collect())?;
             let lowest = own.last().map(|own| own.lsn);
-            // Reads at an LSN below the segment's own versions still need it.
+            // Keep the lower layer's version if a reader's LSN is below all of the segment's own versions.
             let is_needed = lowest.is_none_or(|lowest| kept.needs(version.lsn, lowest));
             if !is_needed || (version.is_zeros() && !hides && own.is_empty()) {
                 continue;
@@ -223,7 +223,7 @@ impl SegmentStore {
             store.remove_layers(&mut batch, number);
             return progress.sound(store.commit(batch));
         }
-        // Its own number may be somebody's layer.
+        // Start a new layer: a clone may still share the one under this segment's own number.
         let layers = Layers::own(progress.sound(store.free_layer())?);
         store.put_layers(&mut batch, number, &layers);
         progress.sound(store.commit(batch))?;

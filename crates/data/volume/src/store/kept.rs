@@ -5,7 +5,7 @@ use crate::protocol::Lsn;
 /// The LSNs that readers may still request.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Keep {
-    /// Every LSN from here on.
+    /// Readers may request any LSN from this one on.
     pub from: Lsn,
     /// Individual LSNs below that range.
     pub points: Vec<Lsn>,
@@ -14,26 +14,26 @@ pub struct Keep {
 /// The LSNs at which a segment can be read.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Kept {
-    /// Every LSN from here on.
+    /// The segment can be read at any LSN from this one on.
     pub(super) oldest: Lsn,
     /// Individual LSNs below that range, ascending.
     pub(super) points: Vec<Lsn>,
 }
 
 impl Kept {
-    /// Whether a page is read at an LSN.
+    /// Whether reads at this LSN are still supported.
     pub(super) fn is_read(&self, at: Lsn) -> bool {
         at >= self.oldest || self.points.binary_search(&at).is_ok()
     }
 
-    /// Whether somebody sees a version of a page that the next one, `by`, follows.
+    /// Whether any reader can still see a page version that was superseded at the LSN `by`.
     pub(super) fn needs(&self, version: Lsn, by: Lsn) -> bool {
         let from = self.points.partition_point(|point| *point < version);
         by > self.oldest || self.points.get(from).is_some_and(|point| *point < by)
     }
 
-    /// Versions that were superseded below this LSN are as needed as they were `before`. Without points that is not relied on:
-    /// a page that becomes zeros then gets no row, so no older version may be left.
+    /// The LSN below which superseded versions need no rescan, because their readers are the same as `before`. It is 0 without
+    /// held read points: a page that becomes zeros then gets no row, so no older version may remain.
     pub(super) fn unchanged_below(&self, before: &Kept) -> Lsn {
         if self.points.is_empty() {
             return Lsn(0);
@@ -50,7 +50,7 @@ impl Kept {
         self.points.first().copied().unwrap_or(self.oldest)
     }
 
-    /// Reads begin at `from` now, but for those of `points` that were possible before.
+    /// Raises the oldest readable LSN to `from`. Those of `points` that were readable before stay readable.
     pub(super) fn advance(&mut self, from: Lsn, points: &[Lsn]) {
         let oldest = self.oldest.max(from);
         let below = points.iter().copied().filter(|point| *point < oldest);
@@ -61,7 +61,7 @@ impl Kept {
         self.points = kept;
     }
 
-    /// Reads begin here and nowhere below.
+    /// Makes `oldest` the lowest readable LSN, without exceptions.
     pub(super) fn begin_at(&mut self, oldest: Lsn) {
         self.oldest = oldest;
         self.points.clear();

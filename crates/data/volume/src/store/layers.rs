@@ -21,7 +21,7 @@ use super::error::StoreError;
 use super::page_store::{PageStore, Version};
 use super::segment::Segment;
 
-/// Layers that are not a segment's number begin here.
+/// The first number for separately allocated layers. Lower layer numbers equal their segment's number.
 const FIRST_LAYER: u32 = 1 << 31;
 
 /// Layers that a segment reads through, at most: more of them make each read slow.
@@ -61,12 +61,12 @@ impl Layers {
         Layers::new(own, self.all().collect())
     }
 
-    /// Those that are left once the first layer below is folded into the own one.
+    /// The layers that remain after the first lower layer is merged into the writable one.
     pub(super) fn folded(&self) -> Layers {
         Layers::new(self.own, self.below.iter().skip(1).copied().collect())
     }
 
-    /// Whether reads go through as many layers as they may.
+    /// Whether the stack of layers has reached its maximum depth.
     pub(super) fn is_deep(&self) -> bool {
         self.below.len() >= DEPTH_MAX
     }
@@ -83,7 +83,7 @@ pub(super) struct Found {
 }
 
 impl PageStore {
-    /// The layers below the own one that may have a page.
+    /// The read-only layers that may contain this page.
     fn below_with(&self, layers: &Layers, page: PageId) -> impl Iterator<Item = u32> {
         // A layer that cannot be listed is searched, and the search reports the damage.
         let list = |layer: &u32| {
@@ -120,7 +120,7 @@ impl PageStore {
         Ok(None)
     }
 
-    /// Whether a layer below the own one has something of a page, which a page of zeros has to hide.
+    /// Whether a read-only layer has a version of this page, which a zero page would have to mask.
     pub(super) fn is_below(&self, layers: &Layers, page: PageId) -> Result<bool, StoreError> {
         for layer in self.below_with(layers, page) {
             if self.newest(layer, page, Lsn(u64::MAX))?.is_some() {
@@ -140,7 +140,7 @@ impl PageStore {
         Merged::new(layers.all().map(of_layer), |version: &Version| version.page)
     }
 
-    /// The pages from `from` on that have a version, each once for each of them.
+    /// The page id of each stored version from `from` on. A page with several versions repeats.
     pub(super) fn pages_stored_in(
         &self,
         layers: &Layers,

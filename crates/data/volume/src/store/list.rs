@@ -43,7 +43,8 @@ impl SegmentStore {
     ) -> Result<bool, StoreError> {
         let segment = self.segment(segment)?;
         self.attempt(|| {
-            // In this order: what leaves the index is in the page store before.
+            // Read the log index before the page store. A record leaves the index only after it is in the page store, so none is
+            // missed.
             let waiting = segment
                 .index()
                 .of_page(page, at)
@@ -55,13 +56,13 @@ impl SegmentStore {
                 .progress
                 .sound(self.inner.pages.newest_in(&layers, page, at))?;
             check_age(&segment, at)?;
-            // A page that became zeros leaves no trace of when it did.
+            // A page without any version counts as changed: it may have been zeroed, which leaves no trace.
             let last = waiting.max(stored.map(|stored| stored.version.lsn));
             Ok(is_unmoved(&segment, &layers).then(|| last.is_none_or(|last| last > since)))
         })
     }
 
-    /// None when pages were moved meanwhile.
+    /// One attempt to list pages. None if the segment's layers changed meanwhile.
     fn try_list(
         &self,
         segment: &Segment,
@@ -69,11 +70,12 @@ impl SegmentStore {
         at: Lsn,
         pages_max: usize,
     ) -> Result<Option<PagesListed>, StoreError> {
-        // In this order: what leaves the index is in the page store before.
+        // Read the log index before the page store. A record leaves the index only after it is in the page store, so none is
+        // missed.
         let mut pages: BTreeSet<PageId> = segment.index().pages_waiting(from, at);
         let mut seen = 0;
         let mut last = None;
-        // Of the waiting ones, those beyond where the stored ones are cut off come with the next part.
+        // If the list of stored pages is cut short, pages with uncoalesced records beyond that point wait for the next call.
         let mut stored_to = None;
         let layers = segment.layers();
         for page in self.inner.pages.pages_stored_in(&layers, from) {
@@ -89,7 +91,7 @@ impl SegmentStore {
             seen += 1;
             pages.insert(page);
         }
-        // Versions are removed only after `oldest` was raised.
+        // Check the LSN after reading. `oldest` is raised before versions are removed, so this detects a concurrent removal.
         check_age(segment, at)?;
         if !is_unmoved(segment, &layers) {
             return Ok(None);

@@ -20,10 +20,11 @@ use super::progress::Progress;
 
 /// A log file is preallocated by this many zeros at once, so that an fsync needs no file system metadata update.
 const ZEROS_BYTES: usize = 1 << 20;
-/// They are written in pieces. The kernel caches a large write in one large folio, and would walk all of it for each commit.
+/// The buffer for preallocating log files in small pieces. The kernel caches a large write in one large folio, and would walk all
+/// of it for each commit.
 static ZEROS: [u8; 32 << 10] = [0; _];
-/// Batches from this size on make the file longer by themselves: the zeros would double what goes to the disk, and such a
-/// change costs little beside the batch.
+/// Batches of this size or more extend the file without preallocation. Writing zeros first would double the I/O, to save a
+/// relatively cheap metadata update.
 const LARGE_BATCH_BYTES: usize = ZEROS_BYTES / 8;
 
 /// The frames queued for the next write.
@@ -71,7 +72,7 @@ impl Queue {
 pub(super) struct Log {
     queue: Mutex<Queue>,
     wakeup: Condvar,
-    /// Locked before the queue.
+    /// The log file's writer. Lock it before `queue`.
     writer: Mutex<Writer>,
     pub(super) progress: Progress,
     pub(super) files: LogFiles,
@@ -87,7 +88,7 @@ pub(super) struct RunningLog {
     thread: Option<JoinHandle<()>>,
 }
 
-/// Where the writer goes on.
+/// The file and position at which the log's writer resumes after startup.
 pub(super) struct Tail {
     pub(super) file: Arc<File>,
     pub(super) start: u64,
@@ -165,7 +166,7 @@ impl Log {
         }
     }
 
-    /// False when the store is closed.
+    /// Blocks until there is a batch to write. False once the store is closed.
     fn wait_for_batch(&self) -> bool {
         let is_idle = |queue: &mut Queue| queue.buffer.is_empty() && !queue.stopping;
         let queue = self.wakeup.wait_while(self.queue(), is_idle);

@@ -17,7 +17,7 @@ use super::codec::{FILE_HEADER_BYTES, FILE_VERSION, FileHeader};
 const SUFFIX: &str = ".log";
 const UNFINISHED: &str = ".tmp";
 
-/// No log gets that long.
+/// A sanity limit on the start position in a log file's name. No real log gets that long.
 const POSITION_MAX: u64 = 1 << 62;
 
 type ByStart = BTreeMap<u64, Arc<File>>;
@@ -135,7 +135,7 @@ impl LogFiles {
         let mut bytes = vec![0; len as usize];
         match file.read_exact_at(&mut bytes, offset(start, position)) {
             Ok(()) => Ok(Some(Bytes::from(bytes))),
-            // Shorter than what was written: it fails its checksum.
+            // A truncated file is not an I/O error here: the frame will fail its checksum.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(Some(Bytes::new())),
             Err(error) => Err(error),
         }

@@ -31,13 +31,14 @@ impl SegmentStore {
         options: Options,
     ) -> Result<(SegmentStore, Vec<FoundSegment>), StoreError> {
         let mark = EncryptionMark::open(folder, &options.cipher)?;
-        // The database's lock also keeps others from the log.
+        // Open the page store first: its lock also keeps other processes away from the log.
         let pages = PageStore::open(folder, &options)?;
         let files = LogFiles::open(&folder.join("log"))?;
         let (mut tail, replayed, damaged) = read_log(&files)?;
         let opened_at = tail.end;
         if !mark.is_complete() {
-            // The newest file begins with a copy of the last batch, so it has to go as well.
+            // Start yet another file. The newest one begins with a copy of the last batch, which may be unencrypted and must be
+            // removable.
             (tail.file, tail.start) = (files.create(tail.end, tail.next_number, &[])?, tail.end);
         }
         let joined = join(&pages, replayed, damaged)?;
@@ -57,7 +58,7 @@ impl SegmentStore {
         if damaged || !joined.pages_lost.is_empty() {
             store.heal()?;
         }
-        // Only when the damage is in the log.
+        // Drop the unusable pages only after the damage is durably recorded in the log.
         for segment in store.all_segments() {
             if joined.pages_lost.contains(&segment.number) {
                 let mut batch = store.inner.pages.batch();
@@ -66,7 +67,7 @@ impl SegmentStore {
             }
         }
         for segment in store.segments().iter().filter(|id| !store.has_pages(id)) {
-            // A removal or a filling may have been cut short.
+            // Clear leftover pages, in case a crash interrupted their removal or a rebuild.
             store.clear_pages(segment)?;
         }
         store.sweep_layers()?;
@@ -86,8 +87,8 @@ pub(super) fn read_log(files: &LogFiles) -> Result<(Tail, Replayed, bool), Store
     Ok((tail, replayed, damaged))
 }
 
-/// Begins a new file with the intact part of the last batch, so that nothing counts of the file before that may not have been
-/// synced: what a failed sync left in the memory of the operating system is read like what is on disk.
+/// Starts a new log file with a copy of the last batch's intact part. The original may never have been synced: after a failed
+/// fsync, the page cache still serves it.
 fn seal_tail(files: &LogFiles) -> Result<Tail, StoreError> {
     let Some(newest) = files.starts().last().copied() else {
         let file = files.create(0, 1, &[])?;
@@ -134,7 +135,7 @@ fn seal_tail(files: &LogFiles) -> Result<Tail, StoreError> {
         }
     }
     if header.is_none() {
-        // The file has to stay until the damage is reported.
+        // Do not replace a file with a damaged header: it must stay until the damage is reported.
         start = (start + batch.len() as u64).max(newest + 1);
         batch.clear();
     }
@@ -205,7 +206,7 @@ fn assemble(
     layers: Layers,
 ) -> Option<(Arc<Segment>, FoundSegment)> {
     if meta == Some(None) {
-        // Nobody knows which pages there should be.
+        // The segment's metadata is damaged, so it is unknown which pages should exist.
         building.index.clear();
         building.note(true, false);
     }
@@ -224,7 +225,7 @@ fn assemble(
         index.begin_at(meta.oldest);
         stored_bytes = meta.stored_bytes;
     }
-    // Healing puts it into the log.
+    // Note the damage in memory. `heal` writes it to the log later.
     index.damage = damage.map(|damage| (damage, index.damage.map_or(0, |(_, at)| at)));
     let segment = Segment::new(id, number, page_bytes, index, layers, stored_bytes);
     let tells = segment.tells();

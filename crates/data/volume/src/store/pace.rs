@@ -9,13 +9,14 @@ use std::time::{Duration, Instant};
 use super::entry::Position;
 use super::segment_store::SegmentStore;
 
-/// Work between two rests.
+/// How long throttled background work runs between two sleeps.
 const STEP: Duration = Duration::from_micros(500);
-/// A rest is so many times as long as the step before it.
+/// Throttled background work sleeps for this multiple of the time that it worked.
 const REST_FACTOR: u32 = 4;
-/// A long step has mostly waited for the disk.
+/// Maximum sleep of throttled background work. A long step mostly waited for the disk, and needs no long sleep.
 const REST_MAX: Duration = Duration::from_millis(20);
-/// A node outside the quickest quorum gets its records in batches, which are less far apart than this.
+/// The log counts as idle after this long without writes. It exceeds the interval between batches to a node outside the fastest
+/// quorum.
 const QUIET_AFTER: Duration = Duration::from_millis(100);
 
 /// Throttles one background task.
@@ -26,7 +27,7 @@ pub(super) struct Pace<'a> {
     busy_until: Instant,
 }
 
-/// Background work does not rest while one of these exists.
+/// A guard that suspends the throttling of background work.
 #[must_use]
 pub struct Hurry<'a>(&'a AtomicUsize);
 
@@ -56,7 +57,7 @@ impl Drop for Hurry<'_> {
 }
 
 impl Pace<'_> {
-    /// Rests if that is due. The caller holds no lock that commits or reads need.
+    /// Sleeps if throttling requires it. The caller must hold no lock that commits or reads need.
     pub(super) fn rest(&mut self) {
         let worked = self.step_began.elapsed();
         if worked < STEP {
@@ -68,7 +69,8 @@ impl Pace<'_> {
         self.step_began = Instant::now();
     }
 
-    /// Whether commits go first. They do not once the log outgrows its usual length, as in a bulk load.
+    /// Whether background work is throttled in favour of commits. It is not once the log outgrows its usual length, as in a bulk
+    /// load.
     pub(super) fn yields(&mut self) -> bool {
         let log = self.store.log();
         let now = Instant::now();

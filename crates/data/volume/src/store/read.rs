@@ -33,14 +33,15 @@ impl SegmentStore {
         self.attempt(|| self.try_read(&segment, page, at))
     }
 
-    /// None when the log moved beneath it.
+    /// One attempt to read a page. None if its data was moved concurrently.
     fn try_read(
         &self,
         segment: &Segment,
         page: PageId,
         at: Lsn,
     ) -> Result<Option<Bytes>, StoreError> {
-        // In this order: what leaves the index is in the page store before.
+        // Read the log index before the page store. A record leaves the index only after it is in the page store, so none is
+        // missed.
         let slots = segment.index().of_page(page, at);
         let progress = &self.log().progress;
         let layers = segment.layers();
@@ -49,7 +50,7 @@ impl SegmentStore {
         if !is_unmoved(segment, &layers) {
             return Ok(None);
         }
-        // Versions are removed only after `oldest` was raised.
+        // Check the LSN after reading. `oldest` is raised before versions are removed, so this detects a concurrent removal.
         check_age(segment, at)?;
         let (base, bytes) = match found {
             Some((base, bytes)) => (base, bytes?),

@@ -19,7 +19,7 @@ use super::log_files::LogFiles;
 use super::segment::{Index, Slot};
 use super::walk::{Part, frames, walk};
 
-/// Where to begin with a segment, by its number.
+/// The log position at which replay starts for each segment, by segment number.
 pub(super) type Restarts = HashMap<u32, u64>;
 
 /// The result of replaying the log.
@@ -138,7 +138,7 @@ impl Replayed {
         let building = self.segments.entry(frame.number).or_insert_with(|| {
             let mut building = Building::default();
             if hole {
-                // Whatever came before the first frame that can be read.
+                // This segment's earlier frames may have been in an unreadable part of the log, so mark it as damaged.
                 building.note(true, true);
             }
             building
@@ -170,7 +170,7 @@ enum Taken {
 }
 
 impl Building {
-    /// None when the payload is not understood.
+    /// Replays one log frame into the segment's state. None if its payload cannot be parsed.
     fn take(&mut self, at: u64, kind: Kind, len: usize, mut payload: Bytes) -> Option<Taken> {
         let index = &mut self.index;
         match kind {
@@ -179,7 +179,7 @@ impl Building {
                 index.create_at = at;
             }
             Kind::State => {
-                // Not a slice of the whole file, which would stay in memory with it.
+                // Copy the bytes: a slice would keep the whole file's buffer in memory.
                 index.state = Some(Bytes::copy_from_slice(&payload));
                 index.state_at = at;
                 index.damage = None;

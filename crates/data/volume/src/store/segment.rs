@@ -24,7 +24,7 @@ use super::error::StoreError;
 use super::kept::Kept;
 use super::layers::Layers;
 
-/// Where reads begin in a segment that has no pages.
+/// The "oldest readable LSN" of a segment without pages. It is above every real LSN, so all reads fail.
 pub(super) const UNREADABLE: Lsn = Lsn(u64::MAX);
 
 /// One segment of the node.
@@ -106,7 +106,7 @@ impl Segment {
 pub(super) struct Slot {
     pub(super) header: RecordHeader,
     pub(super) page: PageId,
-    /// Where its frame stands.
+    /// The position of the record's frame in the log.
     pub(super) position: u64,
     /// Bytes of the frame.
     pub(super) len: u32,
@@ -120,16 +120,16 @@ pub(super) struct Index {
     /// The records above `coalesced_to`, ascending.
     by_page: HashMap<PageId, Vec<Lsn>>,
     pub(super) state: Option<Bytes>,
-    /// Where the frames stand that make the segment, its state, its damage.
+    /// The log positions of the frames that record the segment's creation, its state and its damage.
     pub(super) create_at: u64,
     pub(super) state_at: u64,
     pub(super) damage: Option<(Damage, u64)>,
     pub(super) coalesced_to: Lsn,
-    /// Up to where somebody is coalescing: nothing below may be discarded.
+    /// The target LSN of the coalescing in progress. Records up to it must not be discarded.
     pub(super) coalescing_to: Lsn,
     /// The LSNs at which the segment can be read.
     kept: Kept,
-    /// The points at the last removal of old versions, and up to where it scanned.
+    /// The readable LSNs as of the last removal of old page versions, so that the next one can skip unchanged ranges.
     pub(super) swept: Kept,
     /// The last record at or below each point that is kept. A view holds its volume's LSN, and reads a group as of that record.
     tails: BTreeMap<Lsn, Lsn>,
@@ -178,7 +178,7 @@ impl Index {
         }
     }
 
-    /// The lowest records of a page: one cut for all of them.
+    /// Removes a page's records up to `to` from the per-page index.
     fn remove_from_page_up_to(&mut self, page: PageId, to: Lsn) {
         if let Some(of_page) = self.by_page.get_mut(&page) {
             of_page.drain(..of_page.partition_point(|lsn| *lsn <= to));
@@ -201,7 +201,7 @@ impl Index {
         }
     }
 
-    /// Notes that all up to `to` is in pages.
+    /// Records that the log up to `to` is coalesced into pages.
     pub(super) fn set_coalesced(&mut self, to: Lsn) {
         let from = self.coalesced_to;
         if to <= from {
@@ -233,8 +233,8 @@ impl Index {
         }
     }
 
-    /// At the start: forgets coalesced records that the chain of the last one does not reach, as files that held others
-    /// between them may be gone.
+    /// At startup, forgets coalesced records that have no gapless chain to the newest one. Log files between them may have been
+    /// deleted.
     pub(super) fn set_gone_by_chain(&mut self) {
         let mut lsn = self.coalesced_to;
         while let Some(slot) = self.records.get(&lsn) {
@@ -257,7 +257,7 @@ impl Index {
         last >= Some(to)
     }
 
-    /// Nothing is left but the state.
+    /// Forgets all of the segment's records, and keeps only its protocol state.
     pub(super) fn clear(&mut self) {
         self.records.clear();
         self.by_page.clear();
@@ -269,7 +269,7 @@ impl Index {
         self.kept = Kept::default();
     }
 
-    /// Where the pages begin, and reads.
+    /// Sets the LSN up to which pages are coalesced, and the oldest readable LSN.
     pub(super) fn set_base(&mut self, coalesced_to: Lsn, oldest: Lsn) {
         self.coalesced_to = coalesced_to;
         self.coalescing_to = coalesced_to;
@@ -289,7 +289,7 @@ impl Index {
         self.kept.is_read(at)
     }
 
-    /// Reads begin at `from`, but for those at points that are kept.
+    /// Raises the oldest readable LSN to `from`, while the LSNs in `points` stay readable.
     pub(super) fn keep(&mut self, from: Lsn, points: &[Lsn]) {
         self.tails.retain(|point, _| points.contains(point));
         for point in points
@@ -306,7 +306,7 @@ impl Index {
         self.kept.oldest != UNREADABLE
     }
 
-    /// Reads begin here at the earliest.
+    /// Refuses reads below `oldest` from here on.
     pub(super) fn begin_at(&mut self, oldest: Lsn) {
         let oldest = self.kept.oldest.max(oldest);
         self.kept.begin_at(oldest);
@@ -357,7 +357,7 @@ impl Index {
         last.unwrap_or_default().max(self.coalesced_to)
     }
 
-    /// The record was put into the log again.
+    /// Updates a record's position after it was rewritten to the end of the log.
     pub(super) fn move_to(&mut self, record: Record, position: u64, len: u32) {
         if let Some(slot) = self.records.get_mut(&record.header.lsn) {
             // A record of an older file grows when it is encrypted.

@@ -27,7 +27,7 @@ pub(super) struct Inner {
     pub(super) opened_at: u64,
     pub(super) running: RunningLog,
     pub(super) pages: PageStore,
-    /// Changed with the queue held, so that the log and the registry have one order.
+    /// The store's segments. It changes only under the log queue's lock, so its changes have the same order as the log.
     pub(super) registry: RwLock<Registry>,
     /// Numbers of segments that were dropped and may have rows in the page store.
     pub(super) dropped: Mutex<Vec<Arc<Segment>>>,

@@ -16,13 +16,13 @@ use super::log::Queue;
 use super::segment::{Segment, Slot};
 use super::segment_store::SegmentStore;
 
-/// Bytes of frames that are put into the log again at once.
+/// Maximum bytes of live frames that log truncation rewrites in one batch.
 const CARRIED_BYTES_MAX: usize = 4 << 20;
 
 /// Maximum ratio of the log's size to its live data. About one byte is rewritten for every two freed.
 const LENGTH_PER_NEEDED: u64 = 3;
 
-/// Files that the log has at most while they are small: each start begins one.
+/// Maximum number of log files while most are small. Each start of the store creates a new file.
 const FILES_MAX: usize = 64;
 
 /// The minimum space that a segment takes in the log.
@@ -78,13 +78,13 @@ impl SegmentStore {
             .sum();
         let options = &self.log().options;
         let bytes = self.log_bytes();
-        // Half of them are enough for what there is.
+        // The log is fragmented if its content would fit into half of `FILES_MAX` files.
         let in_bits = bytes < options.log_file_bytes * (FILES_MAX as u64 / 2);
         bytes > options.log_bytes_kept.max(LENGTH_PER_NEEDED * needed)
             || (in_bits && self.log().files.starts().len() > FILES_MAX)
     }
 
-    /// Makes pages durable; up to where each segment's are.
+    /// Syncs the page store, and returns the LSN up to which each segment's pages are durable.
     fn persist(&self) -> Result<Persisted, StoreError> {
         let coalesced = self.all_segments().into_iter();
         let coalesced = coalesced.map(|segment| (segment.number, segment.index().coalesced_to));
@@ -93,7 +93,7 @@ impl SegmentStore {
         Ok(coalesced)
     }
 
-    /// Puts what stands before `end` and is needed into the log again.
+    /// Rewrites all live frames before `end` to the end of the log, so that the old files can be deleted.
     fn carry_all(&self, end: u64, persisted: &Persisted) -> Result<(), StoreError> {
         for segment in self.all_segments() {
             let coalesced_to = persisted.get(&segment.number).copied();
@@ -146,7 +146,7 @@ impl SegmentStore {
             after = last.header.lsn;
             let mut records = Vec::with_capacity(slots.len());
             for slot in &slots {
-                // Files are removed by this thread only.
+                // The record cannot vanish meanwhile: only this thread removes log files.
                 records.extend(self.record_of(segment, slot)?);
             }
             let mut queue = self.log().queue();
@@ -156,7 +156,7 @@ impl SegmentStore {
             let position = queue.end();
             drop(queue);
             self.log().ring();
-            // No more than this waits in memory.
+            // Wait for each batch to be synced, which bounds the memory of the rewrite.
             self.synced_blocking(position)?;
         }
     }
@@ -196,8 +196,7 @@ impl SegmentStore {
         self.log().progress.sound(step)
     }
 
-    /// After damage was found: puts all that is intact into the log again, says that it begins there, and removes the files
-    /// before.
+    /// Repairs a damaged log: rewrites all intact data to its end, marks that as the new start, and deletes the older files.
     pub(super) fn heal(&self) -> Result<(), StoreError> {
         let truncating = self.inner.truncating.lock();
         let _one = truncating.unwrap_or_else(PoisonError::into_inner);
@@ -248,7 +247,7 @@ impl SegmentStore {
             .unwrap_or_else(PoisonError::into_inner);
         self.inner.pages.check_space(2 * self.log_bytes())?;
         self.persist()?;
-        // Coalesced records too: the archiver and peers may not have read them yet.
+        // Rewrite coalesced records too: the archiver and peers may not have read them yet.
         self.carry_all(self.inner.opened_at, &Persisted::new())?;
         let position = self.log().queue().end();
         self.remove_files_before(self.inner.opened_at, position)?;

@@ -9,14 +9,14 @@ use super::codec::{
 /// A part of a log file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Part {
-    /// A batch whose header is intact; `body` is shorter than it was when the file is.
+    /// A batch with an intact header. Its `body` is incomplete if the file is truncated.
     Batch { position: u64, body: Bytes },
     /// An unreadable range, from this position to the next part.
     Hole { position: u64 },
 }
 
-/// The parts of the file that starts at `start`. It reaches to `end`; without one it is the newest file, and what cannot be
-/// read and is followed by no batch was never synced: the next batch is written only when the one before is.
+/// Splits a log file into batches and unreadable holes. `end` is none for the newest file. There an unreadable tail counts as
+/// never synced, since a batch is written only after the previous one is synced.
 pub(super) fn walk(contents: &Bytes, start: u64, end: Option<u64>) -> Vec<Part> {
     let mut parts = Vec::new();
     let mut at = FILE_HEADER_BYTES;

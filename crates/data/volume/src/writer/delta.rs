@@ -4,11 +4,11 @@ use bytes::Bytes;
 
 use crate::protocol::{Change, Span, without_zeros};
 
-/// Bytes that are compared at once.
+/// The granularity of the comparison of two pages, in bytes.
 const WORD: usize = 8;
 /// Bytes that are passed over at once while nothing differs.
 const BLOCK: usize = 16 * WORD;
-/// Words that did not change and are sent all the same between two that did: a span of its own costs as much.
+/// Changed spans at most this many words apart are merged, since a separate span would cost as many bytes.
 const JOINED_WORDS: usize = 2;
 
 /// The change from `before` to `after`, both whole pages; none when they are the same.

@@ -14,11 +14,11 @@ use crate::protocol::{Append, GroupIndex, Lsn};
 use crate::writer::outgoing::Outgoing;
 use crate::writer::volume::Shared;
 
-/// More bytes of records might not fit into a socket's buffer.
+/// Maximum record bytes for the commit fast path. More might not fit into the socket's buffer.
 const BYTES_MAX: usize = 48 << 10;
-/// A lane costs its node a thread. It is opened for a group that has syncs, and closed after so long without one.
+/// A fast-path connection is closed after this long without a sync, because it occupies a thread on its node.
 const IDLE_MAX: Duration = Duration::from_secs(10);
-/// Pause after an attempt to open one. A node of an earlier release refuses each.
+/// Backoff after trying to open a fast-path connection. Nodes of earlier releases refuse every attempt.
 const REOPEN_AFTER: Duration = Duration::from_secs(10);
 
 /// One sender's lane: its dedicated connection for the commit fast path.
@@ -36,7 +36,7 @@ impl LaneSlot {
         self.wanted_at.is_some_and(|at| at.elapsed() < within)
     }
 
-    /// Closes a lane that is idle. True if the caller is to open one.
+    /// Closes an idle fast-path connection. True if the caller should open one.
     pub(super) fn reconcile(&mut self) -> bool {
         let is_wanted = self.was_wanted(IDLE_MAX);
         if !is_wanted {
@@ -62,7 +62,8 @@ pub(super) struct Trip {
 }
 
 impl Outgoing {
-    /// Takes a node's lane, with the records that the node lacks. `None` if its sender has to send them.
+    /// Takes a node's fast-path connection, with the records that the node lacks. `None` if the background sender must send them
+    /// instead.
     pub(super) fn begin_trip(&mut self, group: GroupIndex, place: &Place) -> Option<Trip> {
         let core = &self.core;
         let log = self.logs.get(&group)?;
@@ -98,7 +99,7 @@ impl Outgoing {
         })
     }
 
-    /// True when VDL rises.
+    /// Processes the outcome of a fast-path append. True if the volume's durable LSN advances.
     fn end_trip(&mut self, trip: Trip, outcome: Outcome) -> bool {
         let group = trip.to.group;
         if let Some(sender) = self.sender(group, &trip.place) {
@@ -122,7 +123,8 @@ impl Outgoing {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Outcome {
-    /// Every copy reaches this far. That is beyond the trip if the sender's later records overtook it, and only this answer says so.
+    /// All of the node's copies have acknowledged up to this LSN. It may exceed this append's records if later ones arrived
+    /// first, and only this reply reports that.
     Confirmed(Lsn),
     /// The answer is late, or a copy has not taken everything.
     Unconfirmed,
@@ -141,10 +143,10 @@ impl Outcome {
 }
 
 impl Shared {
-    /// Sends on all lanes, and then waits for their answers until `deadline`. Blocks.
+    /// Sends the fast-path appends to all their nodes, then waits for the replies until `deadline`. Blocks.
     pub(super) fn make_trips(&self, mut trips: Vec<Trip>, deadline: Instant) {
         let begun = Instant::now();
-        // The slowest node goes first.
+        // Send to the slowest node first.
         let asked: Vec<_> = trips
             .iter_mut()
             .rev()

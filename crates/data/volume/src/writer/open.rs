@@ -25,7 +25,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 /// Interval for polling a segment that lacks records.
 const POLL_AGAIN: Duration = Duration::from_millis(10);
-/// How long the other segments are awaited once a write quorum has answered that may rest on an older disk.
+/// How long recovery waits for the remaining segments, when the write quorum that replied may include rolled-back disks.
 const STRAGGLER_WAIT: Duration = Duration::from_secs(3);
 
 /// How a volume is opened.
@@ -101,7 +101,7 @@ impl Volume {
                 Some(answer) = asked.join_next() => answer,
                 () = tokio::time::sleep(ASK_AGAIN) => continue,
             };
-            // Each round examines all segments, so it takes all answers that are there.
+            // Process all available replies together, since each round examines every segment.
             for answer in std::iter::successors(Some(answer), |_| asked.try_join_next()) {
                 let (group, copy, adopts, answer) =
                     answer.expect("a call neither panics nor is ended");

@@ -22,13 +22,13 @@ use crate::writer::delta;
 use crate::writer::group_log::GroupLog;
 use crate::writer::lanes::{LaneSlot, Trip};
 
-/// Bytes of records from which all nodes get them, without anybody waiting for a sync.
+/// Once this many record bytes are pending, they are sent to all nodes without waiting for a sync.
 const FLUSH_BYTES: usize = 256 << 10;
-/// Pages whose changes wait to become records.
+/// Maximum pages whose changes are buffered before they become log records.
 const DEFERRED_PAGES_MAX: usize = 64;
 /// Bytes of records that may wait for a write quorum before whoever writes has to wait.
 const WAITING_BYTES_MAX: usize = 256 << 20;
-/// Keeps a page in the cache until its change has a record.
+/// A placeholder LSN that pins a changed page in the cache until its change has a log record.
 const UNRECORDED: Lsn = Lsn(u64::MAX);
 
 /// The mutable state of an open volume.
@@ -45,9 +45,9 @@ pub(super) struct Outgoing {
     /// Payload bytes of all records so far.
     pub(super) payload_bytes: u64,
     unflushed_bytes: usize,
-    /// Pages that were changed in the cache alone, each as its last record left it; none if that is not known.
+    /// Pages changed in the cache but not yet logged, each with its last logged image, if known.
     deferred: BTreeMap<PageId, Option<Bytes>>,
-    /// How the last unit ended.
+    /// Whether the last batch of writes ended at a consistency point.
     point: Point,
     /// The highest LSN that a sync has waited for.
     pub(super) awaited: Lsn,
@@ -61,7 +61,7 @@ pub(super) struct Sender {
     pub(super) task: AbortHandle,
     /// Records up to here are to be sent at once.
     pub(super) due: Lsn,
-    /// Records up to here were sent, by the task or on the lane.
+    /// The LSN up to which records were sent, by this task or by the commit fast path.
     pub(super) sent: Lsn,
     pub(super) lane: LaneSlot,
     /// The moving average of its calls' times.
@@ -100,11 +100,12 @@ impl Outgoing {
 
     pub(super) fn has_space_for(&self, writes: usize) -> bool {
         let waiting_bytes: usize = self.logs.values().map(GroupLog::bytes).sum();
-        // One mark may come before the unit, and one after it.
+        // Reserve two more LSNs, for a consistency mark before the writes and one after them.
         self.core.space() >= self.deferred.len() + writes + 2 && waiting_bytes < WAITING_BYTES_MAX
     }
 
-    /// Takes a unit whose partly written pages are cached. Every consistency point from the returned LSN on covers it.
+    /// Applies an atomic batch of writes, whose partly written pages must be cached. Any consistency point from the returned LSN
+    /// on covers it.
     pub(super) fn write(&mut self, writes: Vec<PageWrite>, point: Point) -> Lsn {
         if point == Point::Inside && self.point == Point::Consistent {
             self.record_deferred();
@@ -119,7 +120,7 @@ impl Outgoing {
             self.core.next()
         };
         if was_inside && point == Point::Consistent && self.awaited > self.core.vdl() {
-            // A sync may be waiting for this very point.
+            // Log the buffered changes at once: a sync may be waiting for this consistency point.
             self.record_deferred();
             for (group, place, _) in self.quickest_quorums() {
                 self.wake_sender(group, &place);
@@ -215,8 +216,8 @@ impl Outgoing {
         }
     }
 
-    /// Sends everything to a write quorum of each group. Returns the trips that the caller has to make for that, and how long it
-    /// usually takes.
+    /// Sends everything to a write quorum of each group. Returns the fast-path appends that the caller must send, and the
+    /// expected latency.
     pub(super) fn flush_to_quorums(&mut self) -> (Vec<Trip>, Duration) {
         self.record_deferred();
         let mut trips = Vec::new();
@@ -275,7 +276,7 @@ impl Outgoing {
         }
     }
 
-    /// A copy says how far it reaches. True when VDL rises.
+    /// Records a copy's acknowledged position (SCL). True if the volume's durable LSN advances.
     pub(super) fn reached(&mut self, group: GroupIndex, copy: u32, scl: Lsn) -> bool {
         let rises = self.core.reached(group, copy, scl);
         if let Some(log) = self.logs.get_mut(&group) {

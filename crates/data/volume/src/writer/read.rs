@@ -43,8 +43,8 @@ impl Volume {
         Ok(found.collect())
     }
 
-    /// Pages that are not in memory, so that every record of theirs is at or below VDL. Those of `ahead` are put into
-    /// memory only.
+    /// Fetches uncached pages from the segments. All their records are durable, or they would be pinned in the cache. The pages
+    /// in `ahead` are only cached.
     fn fetch(
         &self,
         group: GroupIndex,

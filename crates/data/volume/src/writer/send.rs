@@ -21,13 +21,14 @@ use crate::writer::lanes::LaneSlot;
 use crate::writer::outgoing::Sender;
 use crate::writer::volume::Shared;
 
-/// Calls under way to one node for one group.
+/// Maximum append RPCs in flight to one node for one group.
 const CALLS_MAX: usize = 6;
 /// Bytes of records in one call.
 const BATCH_BYTES_MAX: usize = 1 << 20;
-/// Time between two calls to a node when there is nothing to send: it learns what is complete, and tells how far it is.
+/// The heartbeat interval when there are no records to send. A heartbeat announces the durable LSN, and returns the node's
+/// position.
 const HEARTBEAT: Duration = Duration::from_millis(250);
-/// The same while the node has everything, and knows it.
+/// The longer heartbeat interval for a node that has all records and knows the durable LSN.
 const IDLE_HEARTBEAT: Duration = Duration::from_millis(900);
 /// Longest wait for an answer.
 const CALL_TIMEOUT: Duration = Duration::from_secs(3);
@@ -37,7 +38,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// The result of one append RPC.
 type Answer = Result<Vec<Reached>, CallError>;
 
-/// A call's answer, and how far each copy was known to reach when it left.
+/// An append's reply, and each copy's known position when the append was sent.
 type Called = (Answer, Vec<Lsn>);
 
 struct Task {
@@ -51,7 +52,7 @@ struct Task {
     told: Option<(Lsn, Instant)>,
 }
 
-/// Starts senders for segments that have none, and ends those whose segments are gone or have company.
+/// Keeps one sender task for each group and node of the layout. Stops those whose node's set of copies has changed.
 pub(super) fn arrange(shared: &Arc<Shared>) {
     let layout = shared.reading.layout();
     let mut inner = shared.lock();
@@ -231,7 +232,7 @@ impl Task {
                     .lock()
                     .note_latency(append.group, &place, begun.elapsed());
             }
-            // A node that is away is tried again and again: what nobody took was not sent.
+            // Count only delivered bytes, or retries to a node that is down would inflate the metric.
             if answer.is_ok() {
                 shared.sent_bytes.fetch_add(payload, Ordering::Relaxed);
             }
@@ -252,7 +253,8 @@ impl Task {
         let mut sound = true;
         for ((copy, before), reached) in self.copies.iter().zip(before).zip(answers) {
             match reached {
-                // Answers overtake each other. One below what was known before its call tells of records lost to a bad disk.
+                // Replies can arrive out of order. Only a position below the one known before the call means that the copy has
+                // lost records.
                 Ok(scl) => self.reached(*copy, scl, alone && scl < before),
                 Err(SegmentError::Refused(Refusal::Epoch(_))) => {
                     self.shared.end(PagesError::Fenced);

@@ -22,7 +22,7 @@ pub struct VolumeStatus {
     pub last: Lsn,
     /// Bytes that the records carried so far, each counted once.
     pub payload_bytes: u64,
-    /// The same, counted for each copy whose node took them.
+    /// Payload bytes sent so far, counted once for each copy that received them.
     pub sent_bytes: u64,
     /// Protection groups that the volume needs.
     pub wanted_groups: u32,
@@ -37,7 +37,7 @@ pub struct GroupStatus {
     pub group: GroupIndex,
     /// The membership that quorums are counted of.
     pub membership: MembershipEpoch,
-    /// Whether the second of two sets would be enough: the copy that is replaced may go.
+    /// Whether the replacement copy has caught up, so that the copy which it replaces may be removed.
     pub filled: bool,
     /// PGCL: how far a write quorum reaches.
     pub complete: Lsn,

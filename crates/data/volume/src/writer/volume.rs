@@ -72,7 +72,7 @@ impl Shared {
         self.changed.notify_all();
     }
 
-    /// Nothing is acknowledged from here on.
+    /// Fails the volume for good: no write is acknowledged from here on.
     pub(super) fn end(&self, why: PagesError) {
         let mut inner = self.lock();
         if inner.ended.is_none() {
@@ -120,7 +120,7 @@ impl Volume {
         }
     }
 
-    /// Goes by another layout: groups that were added, segments that take the place of others. Older memberships are ignored.
+    /// Applies a new segment layout, with added groups or replaced segments. Older memberships are ignored.
     pub fn set_layout(&self, layout: Layout) {
         {
             let mut inner = self.shared.lock();
@@ -150,7 +150,7 @@ impl Volume {
     /// Waits until nothing can be written any more, and says why.
     pub async fn ended(&self) -> PagesError {
         let mut ended = self.shared.ended.subscribe();
-        // The sender lives as long as `self`.
+        // This wait cannot fail, because `self` owns the channel's sender.
         let _ = ended.wait_for(|ended| *ended).await;
         let why = self.shared.lock().ended.clone();
         why.unwrap_or(PagesError::Fenced)
@@ -217,7 +217,7 @@ impl Volume {
         Ok(())
     }
 
-    /// The writes that build on what their page held before the unit.
+    /// The writes that change only part of a page, and so need its previous content.
     fn partial<'a>(&self, writes: &'a [PageWrite]) -> impl Iterator<Item = &'a PageWrite> {
         let page_bytes = self.page_bytes();
         let firsts = writes

@@ -75,7 +75,7 @@ async fn a_fork_has_what_was_acknowledged_and_goes_its_own_way() {
     let mut expected: BTreeMap<u64, String> = (0..PAGES)
         .map(|page| (page, String::from(["log", "old"][page as usize % 2])))
         .collect();
-    // The epoch of whoever wrote there before is behind it.
+    // Open the clone at an epoch above that of the source's writer.
     let fork = Arc::new(region.open_other(&layout, 2).await);
     assert_eq!(texts(fork.clone()).await, expected);
     put(&fork, [4, 5].into_iter(), "own").await;
@@ -131,7 +131,7 @@ async fn a_node_that_was_away_takes_its_segments_from_the_others() {
     assert_eq!(made.len(), 4);
     let expected = texts(volume.clone()).await;
     drop(reader);
-    // The source's segments there go on, as nobody holds them: what they have is too new.
+    // Without a hold, the source's segments in this zone coalesce past the clone point, and cannot be cloned.
     region.revive('c').await;
     put(&volume, 0..PAGES, "new").await;
     region.wait_for(|status| !status.lacks_records, 'c').await;
@@ -140,7 +140,7 @@ async fn a_node_that_was_away_takes_its_segments_from_the_others() {
         .fork((&view, 2), &region.layout, &mut made, true)
         .await;
     assert_eq!(made.len(), 6);
-    // Four of six are those of zone a, and the new ones once they are filled.
+    // With zone b down, a quorum of four needs zone a's copies and the new ones, once those have caught up.
     region.kill('b');
     let fork = Arc::new(region.open_other(&layout, 2).await);
     assert_eq!(texts(fork).await, expected);

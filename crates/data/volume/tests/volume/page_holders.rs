@@ -71,7 +71,7 @@ async fn a_damaged_page_is_mended_from_another_node() {
     region.revive('b').await;
     let view = region.view(2).await.unwrap();
     blocking(move || assert!((0..PAGES).all(|page| starts_with(&view, page, TEXT)))).await;
-    // A slow repair would be overtaken by another node's answer.
+    // Wait for the repair itself: another node may have served the read before it finished.
     region.wait_for_text('b', "page-files", TEXT, PAGES).await;
     assert_read_from_zone_alone(region, 'b').await;
 }

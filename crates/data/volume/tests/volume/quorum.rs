@@ -196,7 +196,7 @@ async fn a_copy_that_is_lost_is_replaced_by_one_that_takes_pages_from_its_peers(
     .await;
 }
 
-/// The writer's memory is smaller than what is read ahead: pages come and go all the time.
+/// A write beyond the last protection group waits until another group is added.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_volume_grows_by_a_group_when_it_is_written_further() {
     let mut region = Region::start().await;
@@ -238,7 +238,7 @@ async fn a_copy_with_a_damaged_log_is_filled_and_counts_again() {
     region.damage('c', "log", b"page 0020");
     region.revive('b').await;
     region.revive('c').await;
-    // Only a writer can tell it that it has everything again.
+    // Only a writer can confirm that the damaged segment is complete again.
     assert!(
         region
             .statuses('c')

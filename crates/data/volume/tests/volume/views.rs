@@ -59,7 +59,7 @@ async fn what_was_acknowledged_is_found_where_nobody_writes_and_nobody_was_told(
         }
     })
     .await;
-    // It promised nothing: whoever comes next may write.
+    // The view fenced nobody, so the next writer can open the volume.
     let next = region.open(2).await.unwrap();
     blocking(move || put(&next, 1, b"more")).await;
 }

@@ -31,7 +31,8 @@ const FORWARDED: &str = "x-quorate-forwarded";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for the response headers. A Lambda function may run for 15 minutes.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(16 * 60);
-/// Servers close idle connections after a few seconds, and a call that meets that is lost.
+/// How long idle upstream connections are kept. Servers close theirs after a few seconds, and a call that races with the close is
+/// lost.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum size of a response that the gateway reads itself.
 const READ_BYTES_MAX: usize = 16 << 20;
@@ -51,7 +52,7 @@ pub(crate) enum Outgoing {
 }
 
 impl Forwarder {
-    /// Connects to nothing yet.
+    /// Creates a forwarder without opening any connection.
     #[must_use]
     pub fn new(upstreams: BTreeMap<String, Upstream>, account: &AccountId) -> Forwarder {
         let mut plain = HttpConnector::new();
@@ -80,7 +81,7 @@ impl Forwarder {
         self.upstreams.get(service).or(self.upstreams.get(DEFAULT))
     }
 
-    /// Passes a call on. One without a scope goes to S3's endpoint, and stays unsigned.
+    /// Forwards a request. One without a signature scope goes unsigned to the S3 endpoint.
     pub(crate) async fn send(
         &self,
         scope: Option<&Scope>,
@@ -204,7 +205,7 @@ impl Forwarder {
             .upstream(service)
             .map(|upstream| upstream.url.to_string())
             .unwrap_or_default();
-        // An upload may have failed its own check.
+        // If the client's upload failed our own verification, report that error instead of a bad gateway.
         cause
             .downcast_ref()
             .cloned()
@@ -218,7 +219,8 @@ impl Forwarder {
     }
 }
 
-/// moto answers a call that it lacks with a web page and the status 500. Terraform would repeat that call for a long time.
+/// Turns moto's HTML error page for an unimplemented call into an API error. Terraform would retry its status 500 for a long
+/// time.
 fn refuse_error_page(
     service: &str,
     upstream: &Upstream,
@@ -240,7 +242,7 @@ fn refuse_error_page(
     Ok(())
 }
 
-/// Loading the host's CA certificates takes time, so it is done only where they are needed.
+/// Builds the TLS client configuration. Loads the host's CA certificates only if `is_needed`, since that is slow.
 pub(super) fn tls(is_needed: bool) -> rustls::ClientConfig {
     let mut roots = rustls::RootCertStore::empty();
     if is_needed {
@@ -257,7 +259,8 @@ pub(super) fn tls(is_needed: bool) -> rustls::ClientConfig {
         .with_no_client_auth()
 }
 
-/// Tools pass over some of AWS's own codes for this, such as `InvalidAction`, and would hide the sentence.
+/// The error for a service that is neither offered nor forwarded. It has a code of its own, because tools ignore AWS's
+/// `InvalidAction` and would hide the message.
 fn not_offered(service: &str) -> FrontDoorError {
     FrontDoorError {
         status: StatusCode::BAD_REQUEST,

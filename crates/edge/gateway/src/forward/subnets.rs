@@ -37,7 +37,7 @@ impl SubnetSource for Forwarder {
         region: &'a RegionName,
         ids: &'a [&'a str],
     ) -> Boxed<'a, Result<Vec<Subnet>, String>> {
-        // A filter passes over unknown ids, and `SubnetId` would fail on them.
+        // Query by filter, which ignores unknown subnet ids. The parameter `SubnetId` would fail on them.
         let form = form_urlencoded::Serializer::new(String::new())
             .extend_pairs([
                 ("Action", "DescribeSubnets"),

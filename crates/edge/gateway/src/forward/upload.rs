@@ -12,7 +12,7 @@ pub(super) type BodyError = Box<dyn std::error::Error + Send + Sync>;
 
 pub(super) struct Upload {
     pub(super) body: Incoming,
-    /// None after the end.
+    /// The verifier of the body's signed payload; none once the body has ended.
     pub(super) payload: Option<Payload>,
 }
 

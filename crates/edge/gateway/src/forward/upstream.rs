@@ -43,7 +43,7 @@ const PRESIGNED: [&str; 7] = [
 
 /// An endpoint that serves other services.
 pub struct Upstream {
-    /// From [`parse_url`].
+    /// The endpoint's URL, validated by [`parse_url`].
     pub url: Uri,
     /// The access key for this endpoint.
     pub key: UpstreamKey,
@@ -86,7 +86,7 @@ impl Upstream {
         self.url.scheme() == Some(&Scheme::HTTPS)
     }
 
-    /// The URL of a request's target there, without a presigned signature.
+    /// The request's URL at the upstream endpoint, without any presigned signature parameters.
     pub(super) fn uri(&self, target: &str) -> Option<Uri> {
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let is_signature = |pair: &&str| {
@@ -105,7 +105,7 @@ impl Upstream {
         Uri::from_parts(parts).ok()
     }
 
-    /// The client's headers that it may see.
+    /// Filters the client's headers down to those that the upstream endpoint may see.
     pub(super) fn headers(&self, mut headers: HeaderMap) -> HeaderMap {
         remove_of_connection(&mut headers);
         for name in ["authorization", "cookie", SECURITY_TOKEN] {
@@ -142,7 +142,7 @@ impl Upstream {
                 .entry(CONTENT_SHA256)
                 .or_insert(HeaderValue::from_static(UNSIGNED_PAYLOAD));
         }
-        // Proxies before the other side may change the other headers.
+        // Sign only these headers: proxies in front of the upstream may change the others.
         let signed = headers
             .iter()
             .filter(|(name, _)| *name == HOST || name.as_str().starts_with("x-amz-"));
@@ -182,7 +182,8 @@ pub(super) fn remove_of_connection(headers: &mut HeaderMap) {
     }
 }
 
-/// Has the headers describe the contents of signed chunks. The other side could not check their signatures.
+/// Rewrites the headers of an `aws-chunked` upload to describe the decoded body. The upstream could not verify the chunk
+/// signatures.
 pub(super) fn describe_decoded(headers: &mut HeaderMap) {
     for name in [
         "content-length",

@@ -15,7 +15,7 @@ use super::forwarder::tls;
 pub struct Webhook(Uri);
 
 impl Webhook {
-    /// None unless it is a URL of HTTP or HTTPS, without a user.
+    /// Parses a webhook URL. None unless it is HTTP or HTTPS, without user information.
     #[must_use]
     pub fn parse(url: &str) -> Option<Webhook> {
         let url: Uri = url.parse().ok()?;

@@ -90,7 +90,7 @@ impl Switch {
         }
     }
 
-    /// Returns when new backends are ready. Resets that come together are one.
+    /// Requests a reset, and waits until the new backends are ready. Concurrent requests share one reset.
     pub(crate) async fn reset(&self) {
         self.wait_for(|state| state.is_ready).await;
         if self

@@ -28,7 +28,7 @@ pub trait BrowserPages: Send + Sync {
 
 /// The body of an answer.
 pub enum PageBody {
-    /// All of it; empty once it is sent.
+    /// The complete body; empty once it has been sent.
     Whole(Bytes),
     /// Pieces that are sent as they come, until the sender is dropped.
     Stream(mpsc::Receiver<Bytes>),

@@ -13,7 +13,7 @@ pub struct FrontDoorConfig {
     pub listen: SocketAddr,
     /// Whether plain HTTP from other hosts is refused.
     pub tls_required: bool,
-    /// Connections served at once. For one more an idle one is closed, see `places`.
+    /// Maximum concurrent connections. Beyond it, an idle connection is evicted for each new one (see `places`).
     pub connections_max: usize,
     /// Bytes of a request's line and headers.
     pub header_bytes_max: usize,

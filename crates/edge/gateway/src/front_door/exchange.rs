@@ -99,7 +99,7 @@ impl Hall {
             && !parts.headers.contains_key(AUTHORIZATION)
             && browser.has(&parts.method, target)
         {
-            // Unlike the API's answers, these allow no other origin to read them.
+            // Unlike API responses, console pages get no CORS headers, so other origins cannot read them.
             let held =
                 body::read(body, self.config.body_bytes_max, &self.config, &self.bodies).await?;
             return Ok(browser

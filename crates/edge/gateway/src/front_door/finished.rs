@@ -12,7 +12,7 @@ use std::task::{Context, Poll};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Panicked;
 
-/// Work under way; none once it is done.
+/// A future that runs to completion even if its caller drops it.
 pub(crate) struct Finished<T: Send + 'static> {
     work: Option<Pin<Box<dyn Future<Output = T> + Send>>>,
 }
@@ -46,7 +46,7 @@ impl<T: Send + 'static> Future for Finished<T> {
 
 impl<T: Send + 'static> Drop for Finished<T> {
     fn drop(&mut self) {
-        // Without a runtime the process is ending.
+        // Finish abandoned work in a task of its own. If there is no runtime, the process is exiting anyway.
         if let Some(work) = self.work.take()
             && let Ok(runtime) = tokio::runtime::Handle::try_current()
         {

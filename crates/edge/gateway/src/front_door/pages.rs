@@ -61,7 +61,7 @@ pub(crate) fn health_at(path: &str, is_ready: bool) -> Option<Response<Bytes>> {
             let services = names
                 .map(|name| format!(r#""{name}": "{state}""#))
                 .join(", ");
-            // Scripts grep for LocalStack's spacing.
+            // Keep LocalStack's exact JSON spacing, because users' scripts grep for it.
             format!(r#"{{"services": {{{services}}}, "edition": "quorate"}}"#)
         }
         "/_localstack/init/ready" => format!(r#"{{"completed": {is_ready}, "scripts": []}}"#),

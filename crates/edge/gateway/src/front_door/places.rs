@@ -32,7 +32,7 @@ struct Taken {
 #[derive(Debug, Clone)]
 struct Sitter {
     address: IpAddr,
-    /// Whether it has sent a request with a good signature.
+    /// Whether the connection has sent a request with a valid signature.
     is_known: bool,
     /// The time from which it may be evicted; none while a request is being served.
     idle_from: Option<Instant>,
@@ -110,8 +110,8 @@ impl Seat {
         self.leave.cancelled().await;
     }
 
-    /// Protects the slot from eviction while a signed request is answered, and while the answer is read. None when another
-    /// connection has it: the request must not begin then, as nobody would hear its answer.
+    /// Protects the slot from eviction while a signed request is answered, and while the answer is read. None if the connection
+    /// was already evicted: the request must not begin then, as nobody would hear its answer.
     pub(crate) fn work(&self) -> Option<Working<'_>> {
         self.set(None).then_some(Working(self))
     }
@@ -173,7 +173,7 @@ mod tests {
                 &[(1, true, Some(3)), (1, true, Some(4)), (1, true, None)],
                 1,
             ),
-            // Of the address that has the most.
+            // The victim comes from the address with the most connections.
             (
                 &[
                     (1, false, Some(9)),

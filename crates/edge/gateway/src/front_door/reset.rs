@@ -13,7 +13,7 @@ use crate::front_door::answer;
 use crate::front_door::backends::{Backends, Switch};
 use crate::front_door::test_mode::{RESET_PATH, refuse_foreign_pages};
 
-/// A reset waits for the user's scripts.
+/// Timeout of a test mode reset, which includes running the user's scripts.
 const RESET_TIMEOUT: Duration = Duration::from_secs(600);
 const EMULATORS_PATHS: [&str; 2] = ["/moto-api/reset", "/_localstack/state/reset"];
 
@@ -29,7 +29,7 @@ pub(crate) async fn reset(
 ) -> Result<(), FrontDoorError> {
     let mode = backends.test_mode.as_ref().ok_or_else(answer::no_reset)?;
     refuse_foreign_pages(&request.headers)?;
-    // A mistyped query must not remove the other keys' tables.
+    // Validate the query string: a mistyped one must not cause a full reset, which would delete other access keys' tables.
     if let Some(query) = request.uri.query() {
         let key = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "key");
         let (reset_key, (_, key)) = mode.reset_key.as_ref().zip(key).ok_or_else(|| {
@@ -47,7 +47,7 @@ pub(crate) async fn reset(
         .map_err(|_| answer::not_ready())
 }
 
-/// The endpoint need not be the emulator that the client believes in.
+/// Resets the forwarded emulator. Tries each emulator's reset URL, since the client may have called the wrong one.
 async fn reset_emulator(forwarder: &Forwarder, mut request: Parts) -> Result<(), FrontDoorError> {
     request.headers.clear();
     for path in EMULATORS_PATHS {

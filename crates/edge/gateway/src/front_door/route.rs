@@ -36,7 +36,8 @@ pub(crate) struct ApiRequest<'a> {
     pub(crate) seat: &'a Seat,
     pub(crate) parts: &'a Parts,
     pub(crate) target: &'a str,
-    /// The scope before any check. It decides only how the body is read, and the form of an error.
+    /// The signature scope that the request claims, not yet verified. It decides only how the body is read, and the format of
+    /// errors.
     pub(crate) claimed: Option<&'a Scope>,
     pub(crate) id: &'a str,
 }
@@ -77,7 +78,8 @@ impl ApiRequest<'_> {
         }
     }
 
-    /// Only S3's signature can be checked before the body has come. Test mode also passes on plain URLs of objects.
+    /// Whether the body is streamed instead of buffered. That holds for S3, whose signature can be checked without the body, and
+    /// for unsigned object URLs in test mode.
     fn is_streamed(&self) -> bool {
         match self.claimed {
             Some(scope) => scope.is_object_storage(),
@@ -109,7 +111,7 @@ impl ApiRequest<'_> {
             .as_ref()
             .is_some_and(|caller| !caller.scope.is_object_storage())
         {
-            // The request names two scopes, and its signature says that it has no body.
+            // The request claimed S3 but is signed for another service, and that signature was verified against an empty body.
             return Err(answer::broken_body());
         }
         let _working = self.seat.work().ok_or_else(answer::too_many_connections)?;
@@ -154,7 +156,7 @@ impl ApiRequest<'_> {
         let admitted = self.admit(&held.bytes)?;
         let scope = &admitted.scope;
         if scope.is_object_storage() {
-            // The request names two scopes, and nothing has checked its body.
+            // The request claimed another service but is signed for S3, so its buffered body was never verified.
             return Err(answer::broken_body());
         }
         let _working = self.seat.work().ok_or_else(answer::too_many_connections)?;
@@ -197,7 +199,7 @@ impl ApiRequest<'_> {
             gate, forwarder, ..
         } = self.backends;
         let event = gate.admit_forwarded(&admitted.caller, &admitted.scope.service, call)?;
-        // Recorded first, because the other side goes on if the client goes away.
+        // Write the audit event before forwarding: the upstream completes the call even if the client disconnects.
         if let Some(event) = event.filter(|_| forwarder.serves(&admitted.scope.service)) {
             gate.trail.note(&event);
         }
@@ -279,12 +281,12 @@ impl ApiRequest<'_> {
         };
         let region = mode.region(&scope.region);
         if scope.region.parse::<RegionName>().is_err() {
-            // Other endpoints know all of AWS's regions, but none called `localhost`.
+            // Substitute a real region: upstream endpoints accept AWS's region names, but not one like `localhost`.
             scope.region = region.to_string();
         }
         let key = match self.key(&scope.access_key) {
             Ok(key) => key,
-            // A key that was switched off or has expired must not become an administrator's.
+            // Test mode treats unknown keys as an administrator's, but must still refuse a deactivated or expired key.
             Err(error) if self.backends.gate.refuses_in_tests(&scope.access_key) => {
                 return Some(Err(error.into()));
             }
@@ -350,7 +352,8 @@ impl ApiRequest<'_> {
     }
 }
 
-/// Their answer with our items added to its list; or the answer that has no such list, which is an error.
+/// Merges the JSON field `list` of our response and the upstream's. If either lacks that field it is an error, and is returned
+/// unchanged.
 fn join_lists(list: &str, ours: Response<Bytes>, theirs: Response<Bytes>) -> Response<Bytes> {
     let read = |answer: &Response<Bytes>| {
         let members: Value = serde_json::from_slice(answer.body()).ok()?;

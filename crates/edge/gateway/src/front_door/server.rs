@@ -73,7 +73,7 @@ impl FrontDoor {
         })
     }
 
-    /// Its certificate. TLS clients wait until one is installed.
+    /// The handle for the listener's TLS certificate. TLS clients wait until one is installed.
     #[must_use]
     pub fn tls(&self) -> DoorTls {
         self.tls.clone()
@@ -245,13 +245,14 @@ async fn serve(
     tracing::debug!(%peer, %error, "connection ended");
     let parts = connection.into_parts();
     if error.is_timeout() && !parts.read_buf.is_empty() {
-        // The HTTP library only closes then. A kept connection that idles is closed without a word.
+        // Report a timeout in the middle of the headers, where the HTTP library would only close. Idle keep-alive connections are
+        // closed silently.
         refuse(parts.io.into_inner(), &answer::too_slow("headers")).await;
     }
 }
 
-/// Tells a client why its connection is closed, and waits until it has read that: what it sent is taken in, as else the kernel
-/// would throw the answer away.
+/// Sends an error response and closes the connection. Drains the client's input first, or the kernel's reset could discard the
+/// response.
 async fn refuse(mut stream: Transport, why: &FrontDoorError) {
     let body = answer::generic_error("-", why).into_body();
     let head = format!(
@@ -270,6 +271,6 @@ async fn refuse(mut stream: Transport, why: &FrontDoorError) {
         )
         .await
     };
-    // A client that is gone, or goes on sending, need not hear it.
+    // Best effort: the client may be gone, or keep sending.
     let _ = timeout(REFUSAL_TIMEOUT, told).await;
 }

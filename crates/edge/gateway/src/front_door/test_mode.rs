@@ -35,13 +35,14 @@ impl TestMode {
     }
 }
 
-/// Without keys, any web page that the user visits could drive the API. Only pages from this host may.
+/// Rejects requests from web pages that are not on localhost. Test mode checks no keys, so any page that the user visits could
+/// otherwise call the API.
 pub(crate) fn refuse_foreign_pages(headers: &HeaderMap) -> Result<(), FrontDoorError> {
     let is_foreign = match headers.get(ORIGIN) {
         Some(origin) => {
             !Uri::try_from(origin.as_bytes()).is_ok_and(|page| page.host().is_some_and(is_local))
         }
-        // Images and links have no origin.
+        // Requests for images and links carry no `Origin`, so check `Sec-Fetch-Site`.
         None => headers
             .get("sec-fetch-site")
             .is_some_and(|site| site == "cross-site"),

@@ -185,7 +185,7 @@ async fn answer(stream: &mut TcpStream) -> (StatusCode, String) {
 /// Waits until the other side has closed.
 async fn closed(stream: &mut TcpStream) {
     let mut rest = Vec::new();
-    // A reset is an end, too.
+    // A connection reset also counts as closed.
     let _ = timeout(DEADLINE, stream.read_to_end(&mut rest))
         .await
         .unwrap();
@@ -346,12 +346,12 @@ async fn bodies_that_do_not_end_hold_up_no_others() {
 #[tokio::test]
 async fn connections_that_say_nothing_keep_nobody_out() {
     let door = door(|c| c.connections_max = 8).await;
-    // One that has shown its key and idles between two calls, as in a pool.
+    // An authenticated connection that is idle between calls, as in a client's pool.
     let mut pooled = door.open().await;
     let call = signed("rds", "/", "Action=X");
     pooled.write_all(call.as_bytes()).await.unwrap();
     assert_eq!(answer(&mut pooled).await.0, StatusCode::OK);
-    // One that is being answered.
+    // A connection with a request in progress.
     let mut waiting = door.open().await;
     let wait = signed("rds", "/wait", "");
     waiting.write_all(wait.as_bytes()).await.unwrap();

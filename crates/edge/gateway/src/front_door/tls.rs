@@ -27,13 +27,13 @@ pub enum CertificateError {
     /// The chain is unreadable.
     #[error("the certificate is not in PEM form")]
     Chain,
-    /// The key is unreadable. The parser's own words may quote it.
+    /// The private key cannot be parsed. The parser's message is omitted, since it may quote the key.
     #[error("the key is not an unencrypted private key in PEM form")]
     Key,
     /// The certificate does not match the key.
     #[error("the key does not belong to the first certificate")]
     Mismatch,
-    /// The TLS library does not support them.
+    /// The TLS library does not support the certificate or its key.
     #[error(transparent)]
     Unsupported(rustls::Error),
 }

@@ -87,7 +87,7 @@ impl Check {
             }
             Some(Resolution::Resolver) => {}
             None => {
-                // Whoever removed the note removed our lines, too; we may have written them just afterwards.
+                // The DNS setup was removed along with our hosts entries, but we may have rewritten them just afterwards.
                 if let Some(Resolution::Hosts(file)) = before {
                     hosts::remove_hosts(&file)?;
                 }
@@ -119,13 +119,13 @@ fn read(note: &Path) -> io::Result<Option<Resolution>> {
 async fn finds(names: &Names) -> bool {
     let (tell, told) = oneshot::channel();
     let probe = names.probe.clone();
-    // A thread of its own: a resolver that does not answer would keep the runtime from ending.
+    // Resolve on a detached thread: a hung resolver on the blocking pool would keep the runtime from shutting down.
     std::thread::spawn(move || {
         let found: Vec<IpAddr> = (probe.as_str(), 0)
             .to_socket_addrs()
             .map(|all| all.map(|at| at.ip()).collect())
             .unwrap_or_default();
-        // Nobody waits any more once the gateway ends.
+        // Sending fails only if the gateway has stopped waiting.
         let _ = tell.send(found);
     });
     told.await

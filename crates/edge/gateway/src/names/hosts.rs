@@ -11,7 +11,7 @@ const BEGIN: &str =
     "# Quorate's endpoints: kept by the gateway, taken out by `quorate dns --remove`";
 const END: &str = "# End of Quorate's endpoints";
 
-/// Writes our lines, if they differ from those that are there.
+/// Updates Quorate's entries in the hosts file, if they have changed.
 pub(super) fn keep(file: &Path, names: &BTreeMap<String, IpAddr>) -> io::Result<()> {
     let mut lines = format!("{BEGIN}\n");
     for (name, address) in names {
@@ -35,15 +35,16 @@ fn rewrite(file: &Path, lines: &str) -> io::Result<()> {
     if after == before {
         return Ok(());
     }
-    // In place: in containers the file is a mount, which cannot be replaced. Cut at the end, so that whoever reads meanwhile
-    // finds every name.
+    // Overwrite the hosts file in place: in containers it is a mount, which cannot be replaced. Truncate last, so that concurrent
+    // readers find every name.
     let mut file = OpenOptions::new().write(true).open(file)?;
     file.write_all(after.as_bytes())?;
     file.set_len(after.len() as u64)?;
     file.sync_all()
 }
 
-/// The text with these lines in place of ours. A block without an end, as a cut write leaves it, is all of the rest.
+/// Returns the hosts file's text with Quorate's block replaced by `lines`. A block without an end marker, left by a torn write,
+/// extends to the end.
 fn with_lines(text: &str, lines: &str) -> String {
     let (before, rest) = text.split_once(BEGIN).unwrap_or((text, ""));
     let after = rest.split_once(END).map_or("", |(_, after)| after);

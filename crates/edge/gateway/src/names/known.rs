@@ -27,9 +27,9 @@ type Addresses = Arc<BTreeMap<String, IpAddr>>;
 pub(super) struct Names {
     pub(super) config: NamesConfig,
     pub(super) relay: Relay,
-    /// A name that this gateway alone knows: whoever finds it asks us.
+    /// A DNS name that only this gateway serves. Resolving it proves that the host's resolver reaches us.
     pub(super) probe: String,
-    /// The newest last; the first is what the oldest answers still say.
+    /// Recent versions of the name table, oldest first. Deliberately stale answers are served from the first.
     seen: Mutex<VecDeque<(Instant, Addresses)>>,
 }
 

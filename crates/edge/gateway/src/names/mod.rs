@@ -30,7 +30,7 @@ const FIRST_POLL: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Resolution {
-    /// Its resolver asks our server.
+    /// The host's resolver forwards queries to our DNS server.
     Resolver,
     /// By lines in this file, as in `/etc/hosts`, which the gateway keeps up to date.
     Hosts(PathBuf),

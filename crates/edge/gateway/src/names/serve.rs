@@ -18,7 +18,7 @@ use super::known::Names;
 const QUESTION_BYTES: usize = 4_096;
 /// How long a connection may say nothing, or not take an answer.
 const IDLE: Duration = Duration::from_secs(5);
-/// Connections at a time. Resolvers come by UDP as long as answers fit, and ours do.
+/// Maximum concurrent TCP connections to the DNS server. Few are needed, since our answers fit into UDP.
 const CONNECTIONS: usize = 32;
 
 /// Listens by UDP and TCP on one port; returns which.
@@ -48,7 +48,7 @@ async fn answer_datagrams(names: &Names, socket: UdpSocket) {
                     tracing::debug!(%from, %error, "a DNS answer could not be sent");
                 }
             }
-            // As when somebody who asked before has gone.
+            // Receive errors are transient, as when an earlier client has gone away.
             Err(error) => tracing::debug!(%error, "a DNS query could not be received"),
         }
     }
@@ -79,7 +79,7 @@ async fn answer_streams(names: &Arc<Names>, listener: TcpListener) {
     }
 }
 
-/// Each message after its length, until the client ends or falls silent.
+/// Serves length-prefixed DNS queries over TCP, until the client closes or times out.
 async fn answer_stream(names: &Names, mut stream: TcpStream) -> io::Result<()> {
     loop {
         let length = timeout(IDLE, stream.read_u16()).await??;

@@ -32,7 +32,7 @@ pub trait CancelHandler: Send + Sync {
 /// The classification of a connection's first bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Opening {
-    /// Too few to say.
+    /// Too few bytes have arrived to tell.
     Unclear,
     /// A session.
     Session,

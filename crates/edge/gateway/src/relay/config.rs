@@ -18,7 +18,7 @@ pub struct RelayConfig {
     pub published: bool,
     /// The first port given out when the one asked for is taken everywhere.
     pub port_first: u16,
-    /// The last port given out then.
+    /// The last port of the range that is used when the requested port is taken everywhere.
     pub port_last: u16,
     /// Whether connections reach databases on this host without a relay, where the kernel can hand them over.
     pub direct: bool,
@@ -37,7 +37,7 @@ pub struct RelayConfig {
     pub lanes: usize,
     /// Connections of one endpoint; more are closed as they come.
     pub connections_max: usize,
-    /// Open files for the connections of all endpoints. The fuller it gets, the fewer one endpoint may have: no more than are left for others.
+    /// The file descriptor budget for all endpoints' connections. One endpoint may use no more than remains free for the others.
     pub files_max: usize,
     /// How long a client of PostgreSQL, which speaks first, may say nothing.
     pub first_byte_ms: u64,
@@ -117,7 +117,7 @@ impl RelayConfig {
         Duration::from_millis(self.reservation_ms)
     }
 
-    /// The number of lanes on a machine of `cores`.
+    /// The number of relay threads on a machine with this many cores.
     pub(crate) fn lanes_on(&self, cores: usize) -> usize {
         match self.lanes {
             0 => cores.clamp(1, 4),

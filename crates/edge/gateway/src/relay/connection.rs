@@ -157,7 +157,8 @@ async fn connect<'a>(line: &'a Arc<Line>, me: &AbortHandle) -> (TcpStream, Membe
         let attempt = async {
             let address = address?;
             let limit = Duration::from_millis(config.connect_ms);
-            // The probe comes first: PostgreSQL refuses a connection that it accepted during recovery, even once that is over.
+            // Probe before connecting: PostgreSQL rejects a connection that it accepted during recovery, even after recovery has
+            // ended.
             let is_ready = match line.protocol {
                 EndpointProtocol::Postgres => {
                     let holds = timeout(limit, slot.readiness.holds(address)).await;
@@ -198,7 +199,7 @@ async fn connect<'a>(line: &'a Arc<Line>, me: &AbortHandle) -> (TcpStream, Membe
                                 .await;
                         }
                         None => {
-                            // It fails only while nobody listens for knocks.
+                            // Report that a client waits for this endpoint's target. Sending fails only if nobody is subscribed.
                             let _ = line
                                 .shared
                                 .knocks
@@ -238,7 +239,7 @@ fn hand_on_cancel(line: &Arc<Line>, packet: &[u8]) {
     }
 }
 
-/// Sends small packets at once and notices a peer whose machine is gone.
+/// Enables TCP_NODELAY, and TCP keepalive to detect a dead peer.
 fn tune(stream: &TcpStream, config: &RelayConfig, unacknowledged_ms: u64) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(stream);

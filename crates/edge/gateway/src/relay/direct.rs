@@ -27,7 +27,7 @@ use crate::relay::slot::Targets;
 /// Initial backoff for probing a target that does not accept clients. It doubles each time.
 const PAUSE: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// Within this time the relay has taken every connection that came to its own listener.
+/// How long the relay needs at most to accept the connections queued on its own listener.
 const TAKEN: Duration = Duration::from_millis(50);
 
 /// Steers an endpoint's connections for as long as the endpoint is there. The relay has to listen on its address meanwhile.
@@ -41,7 +41,7 @@ pub(crate) async fn lead(line: &Line) {
         at,
         led: BTreeSet::new(),
     };
-    // A gateway that ended may have led connections to whoever was the target then.
+    // Cut leftover connections: an earlier gateway process may have steered them to an outdated target.
     leader.cut(line).await;
     tokio::select! {
         () = line.slot.gone.cancelled() => {}
@@ -82,7 +82,7 @@ impl Leader<'_> {
         }
     }
 
-    /// Until there is something else to do; false when the endpoint is gone.
+    /// Waits until the endpoint's targets change, or steering to the current one stops working. False if the endpoint is gone.
     async fn stays(
         &self,
         line: &Line,
@@ -92,7 +92,7 @@ impl Leader<'_> {
         loop {
             tokio::select! {
                 changed = targets.changed() => return changed.is_ok(),
-                // Somebody came to the relay: the server that connections were led to has ended.
+                // A connection reached the relay despite steering, so the target server may have exited.
                 () = line.knock.notified(), if leads => {
                     if !self.steering.leads(self.at) {
                         return true;
@@ -172,13 +172,14 @@ impl Leader<'_> {
     }
 }
 
-/// The relay's own connections have the same address. They are this user's, and engines never are.
+/// Resets the steered connections to an address, and returns their number. Relayed ones are spared: they belong to this process's
+/// user, which engines never run as.
 fn cut_led(at: SocketAddrV4) -> io::Result<u64> {
     let (count, waiting) = cut_those(at, &[])?;
     if waiting.is_empty() {
         return Ok(count);
     }
-    // Some wait to be taken, by the relay or by a server that is paused or just takes them.
+    // Unaccepted connections have no owner yet. Give the relay time to accept its own, then cut the rest.
     std::thread::sleep(TAKEN);
     let (more, _) = cut_those(at, &waiting)?;
     Ok(count + more)

@@ -33,13 +33,13 @@ const KNOCKS_MAX: usize = 1_024;
 pub(crate) struct Shared {
     pub(crate) config: RelayConfig,
     pub(crate) stats: RelayStats,
-    /// Files that the open connections count for.
+    /// The file descriptors that the open connections use.
     pub(crate) files: AtomicUsize,
     pub(crate) lanes: Lanes,
     /// The runtime that made the relay.
     pub(crate) control: Handle,
     pub(crate) cancels: Option<Arc<dyn CancelHandler>>,
-    /// None where the kernel does not hand connections over, or must not.
+    /// The kernel's connection steering; none if it is unsupported or disabled.
     pub(crate) steering: Option<Steering>,
     reservations: Reservations,
     terminator: Mutex<Option<Arc<dyn Terminator>>>,
@@ -144,14 +144,14 @@ impl Relay {
         });
     }
 
-    /// Frees the ports and the memory of a relay that has stopped. Its endpoints and it refer to each other.
+    /// Frees a stopped relay's ports and memory, by breaking the reference cycle with its endpoints.
     pub fn release(&self) {
         self.shared.reservations.clear();
         self.shared.lines().clear();
         *self.shared.terminator() = None;
     }
 
-    /// Where each name leads, of all endpoints.
+    /// The IP address of each endpoint's DNS name.
     #[must_use]
     pub fn names(&self) -> BTreeMap<String, IpAddr> {
         let lines = self.shared.lines();
@@ -164,13 +164,13 @@ impl Relay {
         named.collect()
     }
 
-    /// Changes with each endpoint that comes, goes or moves.
+    /// Subscribes to a counter that changes whenever an endpoint is added, removed or moved.
     #[must_use]
     pub fn changes(&self) -> watch::Receiver<u64> {
         self.shared.changes.subscribe()
     }
 
-    /// Names an endpoint whenever a connection finds no target there, and again each second that it waits.
+    /// Subscribes to reports of endpoints at which a connection finds no target. A waiting connection is reported every second.
     #[must_use]
     pub fn knocks(&self) -> broadcast::Receiver<(RegionName, String)> {
         self.shared.knocks.subscribe()
@@ -181,16 +181,17 @@ impl Relay {
         *self.shared.terminator() = Some(terminator);
     }
 
-    /// Knocks for a terminator's client that waits for an endpoint's target.
+    /// Reports that a DB proxy's client is waiting for an endpoint to get a target.
     pub fn knock(&self, region: &RegionName, endpoint: &str) {
-        // It fails only while nobody listens for knocks.
+        // Sending fails only if nobody is subscribed.
         let _ = self
             .shared
             .knocks
             .send((region.clone(), endpoint.to_owned()));
     }
 
-    /// Delivers a terminator's cancel request. It runs on the relay's runtime, because connections to nodes outlive it.
+    /// Delivers a DB proxy's cancel request. It runs on the relay's runtime, because the connections to nodes that it opens
+    /// outlive the request.
     pub async fn cancel(
         &self,
         region: &RegionName,
@@ -291,7 +292,7 @@ impl Shared {
         let mut lines = self.lines();
         let mut changed = false;
 
-        // All that go end before any begins: one may get another's address.
+        // Remove endpoints before adding any: a new one may reuse a removed one's address.
         for id in ids {
             let key = (region.clone(), id.clone());
             let Some(line) = lines.get(&key) else {

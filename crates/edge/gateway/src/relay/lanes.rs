@@ -32,7 +32,7 @@ impl Lanes {
         })
     }
 
-    /// The lane for the next connection, in turn.
+    /// The relay thread for the next connection, round robin.
     pub(crate) fn pick(&self) -> &Handle {
         let turn = self.next.fetch_add(1, Ordering::Relaxed);
         &self.handles[turn % self.handles.len()]

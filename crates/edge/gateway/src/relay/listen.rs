@@ -20,9 +20,9 @@ use crate::relay::stats::add;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// First pause before a taken port is tried again; doubled each time.
 const BIND_PAUSE: Duration = Duration::from_millis(100);
-/// A relayed connection has a client's side and a database's.
+/// File descriptors for each relayed connection: one to the client, and one to the database.
 const FILES_OF_RELAYED: usize = 2;
-/// A proxy's clients share few connections to the database.
+/// File descriptors for each client of a DB proxy. Its few pooled database connections are not counted.
 const FILES_OF_TERMINATED: usize = 1;
 
 /// Listens until the endpoint is gone. `reserved` is the listener held since the port was given out.
@@ -37,7 +37,7 @@ pub(crate) async fn listen(line: Arc<Line>, reserved: Option<StdListener>) {
     };
     line.listening.store(true, Ordering::Relaxed);
     tracing::info!(endpoint = %line.id, region = %line.region, at = %line.at, "endpoint listens");
-    // Connections are led, and cut, only while the address is ours: another program that has it keeps its clients.
+    // Steer and cut connections only after binding the address, so that another program that holds it keeps its clients.
     tokio::join!(
         async {
             tokio::select! {
@@ -81,7 +81,7 @@ async fn bind_at_last(line: &Line) -> TcpListener {
     loop {
         match bind(config.listens_at(line.at)).and_then(TcpListener::from_std) {
             Ok(listener) => return listener,
-            // A renamed endpoint's port is free again shortly after its first try.
+            // Do not warn at once: a renamed endpoint's port is normally free again shortly after the first attempt.
             Err(error) if tries != WARN_AFTER_TRIES => {
                 tries = tries.saturating_add(1);
                 tracing::debug!(endpoint = %line.id, at = %line.at, %error, "the address is still in use");
@@ -103,7 +103,7 @@ async fn bind_at_last(line: &Line) -> TcpListener {
     }
 }
 
-/// Moves a connection to its lane.
+/// Moves an accepted connection to one of the relay threads.
 fn hand_over(line: &Arc<Line>, client: TcpStream, peer: SocketAddr) -> io::Result<()> {
     let shared = &line.shared;
     let config = &shared.config;
@@ -123,7 +123,7 @@ fn hand_over(line: &Arc<Line>, client: TcpStream, peer: SocketAddr) -> io::Resul
     let place = Arc::clone(&line.places).try_acquire_owned();
     let Some(place) = place.ok().filter(|_| own < left) else {
         add(&shared.stats.refused);
-        // Fits the socket's buffer; a client that is gone need not hear it.
+        // One best-effort write is enough: the error message fits into the socket's buffer.
         let _ = client.into_std()?.write(refusal(line.protocol));
         return Err(io::Error::other("the endpoint has too many connections"));
     };
@@ -138,13 +138,13 @@ fn hand_over(line: &Arc<Line>, client: TcpStream, peer: SocketAddr) -> io::Resul
     };
     let (tell, told) = oneshot::channel();
     let task = shared.lanes.pick().spawn(async move {
-        // Dropped with the task, however it ends.
+        // Move the connection counter's guard into the task, so that it is released however the task ends.
         let open = open;
         if let Ok(me) = told.await {
             carry(Arc::clone(&open.line), client, peer, me).await;
         }
     });
-    // The task waits for its own handle; it cannot be gone before it has it.
+    // This send cannot fail: the task waits for its own abort handle before it does anything.
     let _ = tell.send(task.abort_handle());
     Ok(())
 }

@@ -73,14 +73,14 @@ impl Reservations {
     }
 }
 
-/// A listener as the relays want it.
+/// Binds a TCP listener with the relay's socket options.
 pub(crate) fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
     let socket = Socket::new(
         Domain::for_address(address),
         Type::STREAM,
         Some(Protocol::TCP),
     )?;
-    // A gateway that starts again must not wait for its old connections to be forgotten.
+    // Lets a restarted gateway bind while its old connections are still in TIME_WAIT.
     socket.set_reuse_address(true)?;
     socket.bind(&address.into())?;
     socket.listen(BACKLOG)?;

@@ -23,7 +23,7 @@ use tokio::net::TcpStream;
 pub(crate) const READ_BYTES_MAX: usize = 64 * 1024;
 
 thread_local! {
-    /// Used within one poll only, so all connections of a thread share it and it stays in the cache.
+    /// The thread's read buffer. It is used only within one poll, so all connections share it and it stays in the CPU cache.
     static SCRATCH: RefCell<Box<[u8]>> = RefCell::new(vec![0; READ_BYTES_MAX].into_boxed_slice());
 }
 
@@ -34,9 +34,9 @@ struct Flow {
     spill: Vec<u8>,
     /// How much of `spill` the other side has taken.
     sent: usize,
-    /// The sender has ended its direction.
+    /// Whether the sender has closed its direction (EOF).
     ended: bool,
-    /// The end has been passed on.
+    /// Whether the EOF has been forwarded to the receiver.
     closed: bool,
 }
 
@@ -82,8 +82,8 @@ pub(crate) async fn pump(
 }
 
 impl Flow {
-    /// Moves what can be moved; ready when the end of this direction has been passed on. The
-    /// runtime's cooperative budget bounds how long one call goes on.
+    /// Copies the available bytes in one direction, and is ready once EOF has been forwarded. The runtime's cooperative budget
+    /// bounds how long one call goes on.
     fn poll(
         &mut self,
         cx: &mut Context<'_>,
@@ -95,7 +95,7 @@ impl Flow {
         while !self.closed {
             ready!(self.poll_spill(cx, to, count))?;
             if self.ended {
-                // A peer that is gone already needs no end passed on.
+                // Ignore errors: a peer that is already gone needs no EOF.
                 let _ = ready!(Pin::new(&mut *to).poll_shutdown(cx));
                 self.closed = true;
                 break;
@@ -135,7 +135,7 @@ impl Flow {
             self.sent += taken;
         }
         if self.sent > 0 {
-            // Given back whole: an idle connection that was once slow must not keep its memory.
+            // Free the spill buffer, so that a connection that was slow once does not keep its memory while idle.
             *self = Flow {
                 ended: self.ended,
                 ..Flow::default()

@@ -17,8 +17,8 @@ use tokio::time::Instant;
 
 /// How long a probe's result is cached. A node and its server can be killed and listen again within half a second.
 const HOLDS: Duration = Duration::from_millis(100);
-/// Protocol 3.0, and a user that no server has (`pg_hba.conf` lets it come as far as the question for its password, so that
-/// the server's log has nothing of it).
+/// The probe's startup message: protocol 3.0, and a user that does not exist. `pg_hba.conf` lets it reach the password prompt, so
+/// the server logs nothing.
 pub(crate) const GREETING: &[u8] = b"\0\0\0\x29\0\x03\0\0user\0rdsprobe\0database\0rdsadmin\0\0";
 /// In the answer of a server that starts, stops or recovers: the field with the state `cannot_connect_now`.
 const NOT_NOW: &[u8] = b"C57P03\0";
@@ -70,7 +70,7 @@ async fn asks(target: SocketAddr) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Whether an answer has all that its length says.
+/// Whether a server's message is complete, according to its length field.
 fn is_whole(answer: &[u8]) -> bool {
     let length = answer.get(1..5).and_then(|bytes| bytes.try_into().ok());
     length.is_some_and(|bytes| answer.len() > u32::from_be_bytes(bytes) as usize)

@@ -129,7 +129,7 @@ impl Slot {
         members.cut(|_| true)
     }
 
-    /// Enters the connection of the calling task to `address`; none when that is no longer a target of this epoch.
+    /// Registers the calling task's connection to `address`. None if that is no longer a target in this epoch.
     pub(crate) fn enter(
         &self,
         epoch: Epoch,
@@ -154,7 +154,7 @@ impl Slot {
         })
     }
 
-    /// How many connections hang on the target.
+    /// The number of connections registered with this endpoint.
     pub(crate) fn len(&self) -> usize {
         let members = self.members.lock().expect("no holder of the lock panics");
         members.tasks.len()

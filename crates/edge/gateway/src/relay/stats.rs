@@ -70,7 +70,7 @@ pub(crate) fn add(counter: &AtomicU64) {
 pub struct EndpointReport {
     /// The region whose catalog names it.
     pub region: RegionName,
-    /// Its id there.
+    /// The endpoint's id in its region's catalog.
     pub id: String,
     /// Where it listens.
     pub address: SocketAddr,

@@ -7,7 +7,7 @@ use quorate_base::{Boxed, RegionName};
 
 /// Serves some endpoints in place of the relay, which still listens for them and bounds their connections.
 pub trait Terminator: Send + Sync {
-    /// Whether this endpoint is one of them.
+    /// Whether the gateway itself serves this endpoint, instead of relaying it.
     fn serves(&self, endpoint_id: &str) -> bool;
 
     /// Serves a client. The future is dropped when the endpoint goes.

@@ -24,7 +24,7 @@ use super::{CancelHandler, Relay, RelayConfig, RelayStatsRead};
 const DEADLINE: Duration = Duration::from_secs(20);
 const ID: &str = "rds:orders";
 
-/// A relay's range of ports, with a port on either side: the one before it is held by whoever has the range, the one after it is free.
+/// Ports for each test: a lock port, the relay's port range, and one free port.
 const BLOCK: u16 = 12;
 
 struct World {
@@ -65,7 +65,7 @@ fn own_block() -> u16 {
             Some((first, held))
         })
         .expect("a free block of ports");
-    // A relay that is ending may still have ports of the range.
+    // Keep the block locked for good: a relay that is shutting down may still hold its ports.
     std::mem::forget(held);
     first
 }
@@ -214,7 +214,7 @@ async fn expect(stream: &mut TcpStream, bytes: &[u8]) {
 /// Waits for the end of a connection; true when nothing came before it.
 async fn ended(stream: &mut TcpStream) -> bool {
     let mut rest = Vec::new();
-    // A reset is an end, too.
+    // A connection reset also counts as closed.
     let _ = timeout(DEADLINE, stream.read_to_end(&mut rest))
         .await
         .expect("hangs");
@@ -393,7 +393,7 @@ async fn a_cancel_request_goes_to_its_handler_and_not_to_the_database() {
         (ID.to_owned(), region(), target, packet.to_vec())
     );
     assert!(ended(&mut canceller).await);
-    // The connection that was opened for it in advance carries nothing, or it would come first here.
+    // The server connection opened in advance for the cancel request carried no bytes, or it would appear first here.
     let mut sessions = sessions(database);
 
     let mut session = client(port).await;
@@ -469,7 +469,7 @@ async fn a_configuration_endpoint_tells_the_nodes_and_carries_the_rest() {
         tell(version).await;
         let body = format!("{version}\n{0}|{0}|{1}\n", at.ip(), at.port());
         let answer = format!("CONFIG cluster 0 {}\r\n{body}\r\nEND\r\n", body.len());
-        // The record reaches the relay by itself: it is asked until it has.
+        // The relay picks up the record asynchronously, so poll until it has.
         let told = async {
             loop {
                 client

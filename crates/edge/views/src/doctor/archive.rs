@@ -16,7 +16,8 @@ fn device_of(path: &Path) -> Option<u64> {
         .find_map(|folder| Some(folder.metadata().ok()?.dev()))
 }
 
-/// None on the host of a single node whose configuration was not named: it has no default archive.
+/// Checks whether the archive would survive the loss of the data folder's disk. None on a node-only host without a configured
+/// archive.
 pub(super) fn place(layout: &Layout, config: &Config, has_node_alone: bool) -> Option<Finding> {
     const CHECK: &str = "archive";
     let folder = match &config.archive {

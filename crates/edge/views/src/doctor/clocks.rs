@@ -27,7 +27,7 @@ pub fn tell_time(router: &mut Router) {
     });
 }
 
-/// This host's clock. It must not be behind files that were written in the past.
+/// Checks this host's clock, which must not be behind the modification times of existing files.
 pub(super) fn own_clock(past: &[&Path]) -> Finding {
     let now = UnixMillis::now().to_iso8601();
     let is_ahead = |file: &&&Path| {
@@ -54,7 +54,7 @@ pub(super) fn own_clock(past: &[&Path]) -> Finding {
     }
 }
 
-/// None on hosts without systemd, such as containers.
+/// Whether systemd reports the clock as synchronized. None on hosts without systemd, such as containers.
 fn is_synchronised() -> Option<bool> {
     let asked = Command::new("timedatectl")
         .args(["show", "--property=NTPSynchronized", "--value"])
@@ -63,7 +63,7 @@ fn is_synchronised() -> Option<bool> {
     Some(answer.stdout.starts_with(b"yes"))
 }
 
-/// The clocks of the nodes that are alive.
+/// Checks the clock skew of the live nodes.
 pub(super) async fn node_clocks(caller: &Caller, nodes: &[NodeStatus]) -> Finding {
     let mut apart = Vec::new();
     for node in nodes.iter().filter(|node| node.alive) {
@@ -77,7 +77,7 @@ pub(super) async fn node_clocks(caller: &Caller, nodes: &[NodeStatus]) -> Findin
     assess(&apart)
 }
 
-/// How far a time that was read during a call lies outside that call.
+/// The minimum clock skew: how far a remote timestamp lies outside the interval of the RPC that fetched it.
 fn apart_ms(before: UnixMillis, took: Duration, theirs: UnixMillis) -> u64 {
     let took_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
     let ahead = theirs.millis_since(before).saturating_sub(took_ms);

@@ -55,7 +55,8 @@ pub(super) fn confinement(layout: &Layout) -> Finding {
     }
 }
 
-/// Nodes warn of each resource that is not encrypted. So this warns only if the configuration requires encryption.
+/// Checks whether the file system can encrypt engines' files. It warns only if the configuration requires that, since nodes warn
+/// of each unencrypted resource.
 pub(super) fn encryption(layout: &Layout, config: &Config) -> Finding {
     const CHECK: &str = "engine files";
     let lack = match encryption_of(nearest_existing(layout.root())) {

@@ -8,18 +8,18 @@ use super::Finding;
 use super::privileges::nearest_existing;
 
 const CHECK: &str = "disk";
-/// The logs of three nodes and one new database do not fit into less.
+/// The minimum free disk space: enough for three nodes' logs and one new database.
 const FREE_BYTES_MIN: u64 = 256 << 20;
-/// One resource of each service, with its copies and first backups, takes about this much.
+/// The recommended free disk space: about what one resource of each service takes, with its replicas and first backups.
 const FREE_BYTES_AMPLE: u64 = 2 << 30;
-/// A new PostgreSQL has about a thousand files.
+/// The minimum of free inodes. A new PostgreSQL database has about a thousand files.
 const FREE_FILES_MIN: u64 = 5_000;
 
 /// A file system's measured usage.
 #[derive(Debug, Clone, Copy)]
 struct Disk {
     free_bytes: u64,
-    /// None if it has no such limit.
+    /// Free inodes; none if the file system has no inode limit.
     free_files: Option<u64>,
     is_memory: bool,
 }

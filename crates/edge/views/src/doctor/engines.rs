@@ -30,7 +30,7 @@ impl Engine {
             .collect()
     }
 
-    /// `twin` runs in its place where it is missing.
+    /// Checks whether this engine is installed. `twin` is the compatible engine that stands in for it.
     fn finding(&self, twin: Option<&Engine>, added: &[AddedEngine]) -> Finding {
         let (title, (package, image)) = (self.title, self.sources);
         let versions = self.versions(added);

@@ -12,7 +12,7 @@ use super::Finding;
 /// The default ports of endpoints: PostgreSQL, MySQL, Redis, Memcached.
 const USUAL_PORTS: [u16; 4] = [5432, 3306, 6379, 11211];
 
-/// Where a gateway runs already, the ports are its own.
+/// Checks that the gateway's ports are free, unless a gateway is already running on them.
 pub(super) async fn ports(config: &Config, running: Option<&Running>) -> Vec<Finding> {
     let Some(running) = running else {
         if check_health(config.api).await.is_ok() {
@@ -69,7 +69,8 @@ fn endpoints(config: &Config) -> Finding {
     const CHECK: &str = "endpoints";
     let address = config.endpoint_address;
     if let Err(error) = TcpListener::bind((address, 0)) {
-        // A node's configuration names the address of a gateway, and no address for an API.
+        // With the default API address this may be a node-only host, whose configuration names another host's gateway. So only
+        // warn.
         if config.api == Config::default().api {
             let found = format!(
                 "This host lacks the address {address}, so it can run a node but no gateway."

@@ -11,7 +11,7 @@ use quorate_installation::layout::Layout;
 
 use super::Finding;
 
-/// With fewer, a gateway refuses the connection pools of a few applications.
+/// The recommended limit of open files. With fewer, a few applications' connection pools would exhaust a gateway.
 const OPEN_FILES_MIN: u64 = 8_192;
 
 /// The folder itself if it exists, else the one that it would be made in.

@@ -1,4 +1,4 @@
-//! Whether a copy of the data folder could be read.
+//! Checks whether a root key protects the data folder, or whether a stolen copy could be read.
 
 use quorate_installation::data_key::has_root_key;
 use quorate_installation::layout::Layout;
@@ -7,7 +7,7 @@ use crate::doctor::Finding;
 
 const CHECK: &str = "root key";
 
-/// None on a host where no node has run.
+/// Checks whether a root key protects the nodes' data keys. None on a host where no node has run.
 pub(super) fn root_key(layout: &Layout) -> Option<Finding> {
     let nodes = layout
         .regions()

@@ -66,7 +66,7 @@ const LOG_FAMILIES: [(&str, &str, &str, Pick); 8] = [
     ),
 ];
 
-/// All families.
+/// Appends all of Aurora's metric families to the page.
 pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, RegionStatus>) {
     let volumes: Vec<(String, &ClusterVolume)> = regions
         .values()

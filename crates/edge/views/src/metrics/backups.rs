@@ -21,7 +21,7 @@ pub(super) struct BackupHealth {
     pub(super) is_failing: Option<bool>,
 }
 
-/// By the kind and the id of the resource.
+/// Backup health by resource kind and id.
 pub(super) type Backups = BTreeMap<(&'static str, String), BackupHealth>;
 
 pub(super) fn backups(view: &View, now: UnixMillis) -> Result<Backups, CatalogError> {
@@ -67,7 +67,7 @@ fn of_instances(view: &View, now: UnixMillis, all: &mut Backups) -> Result<(), C
 fn of_clusters(view: &View, now: UnixMillis, all: &mut Backups) -> Result<(), CatalogError> {
     let snapshots = view.list::<ClusterSnapshot>()?;
     for Stored { id, record, .. } in view.list::<Cluster>()? {
-        // Without a writer nothing is archived, and nothing changes.
+        // Skip clusters without a running writer: their data does not change, and no log is archived.
         if record.writer.is_none() || is_at_rest(&record.status.to_string()) {
             continue;
         }

@@ -1,4 +1,5 @@
-//! Between this page and CloudWatch: the figures of `quorate status` go into the history, and its newest points onto the page.
+//! Connects the metrics page with CloudWatch: records the figures of `quorate status` as metrics, and exports their newest
+//! points.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -20,7 +21,7 @@ use crate::status::{ClusterVolume, PAUSED, RegionStatus, ResourceStatus, region_
 
 /// The time between two samples while an alarm has a period below a minute.
 const FAST_S: u64 = 5;
-/// AWS's bound of a volume.
+/// The maximum size of an Aurora volume, as at AWS.
 const VOLUME_BYTES_MAX: u64 = 128 << 40;
 
 #[derive(Default)]
@@ -110,7 +111,7 @@ impl Figures {
                 let way = [Subject::new("AWS/DynamoDB")
                     .with("TableName", &table.name)
                     .with("ReceivingRegion", to.as_str())];
-                // A write that still waits has been under way for at least so long.
+                // Count the age of the oldest unreplicated write too, so that the latency rises while replication is stuck.
                 figures.add(
                     &way,
                     "ReplicationLatency",
@@ -175,7 +176,7 @@ impl Figures {
     }
 }
 
-/// One full copy of each protection group.
+/// A volume's used size: the sum of the largest segment of each protection group.
 fn used_bytes(volume: &ClusterVolume) -> Option<u64> {
     volume
         .groups

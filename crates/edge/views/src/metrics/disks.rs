@@ -18,14 +18,14 @@ pub(super) struct Disk {
 }
 
 impl Disk {
-    /// None for a node that is down, or of a release that does not report it.
+    /// The disk usage that a node's session reports. None if the node is down, or its release does not report it.
     pub(super) fn of(session: &Session) -> Option<Disk> {
         let report = session.observed.get(KEY).filter(|_| session.alive)?;
         serde_json::from_slice(report).ok()
     }
 }
 
-/// Reports until the future is dropped.
+/// Periodically reports the disk usage of `folder` in the node's session, until the future is dropped.
 pub async fn report_disk(folder: PathBuf, lease: Lease) {
     loop {
         let report = match nix::sys::statvfs::statvfs(&folder) {

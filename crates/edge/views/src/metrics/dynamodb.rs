@@ -16,7 +16,7 @@ const PARTITIONS_MAX: usize = 1_000;
 /// Tables shown at most: those whose indexes are furthest behind come first.
 const TABLES_MAX: usize = 1_000;
 
-/// All families.
+/// Appends all of DynamoDB's metric families to the page.
 pub(super) fn families(
     page: &mut String,
     regions: &BTreeMap<RegionName, RegionStatus>,
@@ -94,7 +94,7 @@ fn loads(page: &mut String, regions: &BTreeMap<RegionName, RegionStatus>) {
     }
     loads.sort_by_key(|(_, reads, writes)| std::cmp::Reverse(reads + 3 * writes));
     loads.truncate(PARTITIONS_MAX);
-    // The names without `_per_second` were released, and stay.
+    // Also export the old names without `_per_second`, which earlier releases published.
     for ending in ["", "_per_second"] {
         family(
             page,
@@ -194,7 +194,7 @@ fn durations(page: &mut String, counts: &[Counts]) {
     }
 }
 
-/// Microseconds as Prometheus wants them.
+/// Converts microseconds to seconds, Prometheus's base unit.
 #[expect(
     clippy::cast_precision_loss,
     reason = "exact up to 285 years of microseconds"

@@ -118,7 +118,7 @@ fn labels(kind: &str, id: &str) -> String {
     format!(",kind=\"{kind}\",id=\"{id}\"")
 }
 
-/// All families.
+/// Appends all health metric families to the page.
 pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, Samples>) {
     for wanted @ (name, help) in [
         CATALOG_UP,

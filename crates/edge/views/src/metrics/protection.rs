@@ -19,7 +19,8 @@ use crate::status::RegionStatus;
 
 const OVERDUE_MINUTES: u64 = 60;
 
-/// A loss that has had its event. Id in the catalog: `KIND/RESOURCE/copies` or `KIND/RESOURCE/backup`.
+/// Records that an event was emitted for a loss of redundancy or of backups. Id in the catalog: `KIND/RESOURCE/copies` or
+/// `KIND/RESOURCE/backup`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct Reported {}
 
@@ -32,7 +33,8 @@ pub(super) struct ProtectionWatch {
     pub(super) catalog: Catalog,
     pub(super) owner: ResourceOwner,
     pub(super) recorder: Recorder,
-    /// The losses of the last poll. One that a single poll sees is a restart.
+    /// The losses of protection that the last poll saw. One seen by a single poll is not reported, since it may be only a
+    /// restart.
     pub(super) seen: BTreeSet<String>,
 }
 
@@ -100,7 +102,7 @@ impl ProtectionWatch {
         Ok(())
     }
 
-    /// After a conflict, another gateway has written the same.
+    /// Commits a transaction, and ignores a conflict: it means that another gateway has written the same event.
     async fn commit(&self, txn: Txn) -> Result<(), CatalogError> {
         match self.catalog.commit(txn).await {
             Ok(_) | Err(CatalogError::Conflict { .. }) => Ok(()),

@@ -53,7 +53,7 @@ impl Resource {
         is_at_rest(&self.status) || self.writers().any(|writer| writer.state == PAUSED)
     }
 
-    /// One member, or one for each shard of a cache.
+    /// The resource's primaries: one, or one for each shard of a cache.
     pub fn writers(&self) -> impl Iterator<Item = &ResourceStatus> {
         let members = self.members.iter();
         members.filter(|member| matches!(member.role, "primary" | "writer"))
@@ -71,7 +71,7 @@ impl Resource {
         Some(self.is_serving? && has_writers && has_quorum && self.status != "storage-full")
     }
 
-    /// Members, and the segments of a volume.
+    /// The number of the resource's copies: its members, plus the segments of its volume.
     pub fn copies(&self) -> usize {
         let segments = self.volume.as_ref().map_or(0, |v| v.segments().count());
         self.members.len() + segments
@@ -139,7 +139,7 @@ fn of_cluster(region: &RegionStatus, cluster: &ClusterStatus) -> Resource {
 }
 
 fn of_cache(region: &RegionStatus, Stored { id, record, .. }: &Stored<Cache>) -> Resource {
-    // A member's id may begin like another cache's, but its endpoint is its own.
+    // Match members by endpoint, since an id prefix could also match another cache's members.
     let is_own = |row: &ResourceStatus| {
         let shards = record.topology.shards.values();
         let mut endpoints = shards.flat_map(|s| s.members.values()).map(|m| &m.endpoint);

@@ -39,7 +39,7 @@ pub struct ClusterStatus {
     pub reader_port: u16,
     /// The reader endpoint's address, where it has one of its own.
     pub reader_host: Option<IpAddr>,
-    /// Its trouble, in a sentence.
+    /// A sentence that describes the cluster's problem, if it has one.
     pub detail: Option<String>,
 }
 
@@ -114,7 +114,7 @@ fn row(
         },
         engine: engine.map(|engine| word(&engine)),
         epoch: cluster.epoch,
-        // All members share one volume: whoever runs over it at this epoch has every acknowledged commit within reach.
+        // All members share one volume, so any that runs at the current epoch can reach every acknowledged commit.
         in_sync: engine == Some(does) && cluster.runs(member),
         lag_bytes: None,
         lag_ms: report.as_ref().and_then(|report| report.lag_ms),

@@ -6,7 +6,7 @@ use quorate_rds::model::KeyLock;
 
 use super::{ClusterVolume, Health, RegionStatus, ResourceStatus};
 
-/// A replica that is further behind still replays what it missed. Under load each is a few entries behind.
+/// The lag, in log entries, up to which a replica counts as caught up. Under load each is a few entries behind.
 const LAG_ENTRIES_MAX: u64 = 1_000;
 /// Resources in these states are not meant to run.
 const AT_REST: [&str; 8] = [
@@ -54,7 +54,7 @@ impl RegionStatus {
 }
 
 impl ResourceStatus {
-    /// Whether a failover may choose it, so that it has to be in sync. A read replica of RDS follows at its own pace.
+    /// Whether this member is a failover candidate, and so must be in sync. An RDS read replica is not.
     #[must_use]
     pub fn takes_over(&self) -> bool {
         matches!(self.role, "standby" | "reader")

@@ -6,7 +6,7 @@ use quorate_rds::model::{Instance, MemberState, Role, cluster_named};
 use super::clusters::ClusterStatus;
 use super::region::ResourceStatus;
 
-/// A cluster's own row; none for an instance of its own.
+/// The status row of a Multi-AZ DB cluster; none for a standalone instance.
 pub(super) fn cluster(stored: &Stored<Instance>) -> Option<ClusterStatus> {
     let instance = &stored.record;
     let id = cluster_named(&stored.id)?;
@@ -29,7 +29,7 @@ pub(super) fn cluster(stored: &Stored<Instance>) -> Option<ClusterStatus> {
     })
 }
 
-/// A member's row as that of the DB instance that it is to users.
+/// Relabels a Multi-AZ cluster member's status row as the DB instance that users see.
 pub(super) fn named(stored: &Stored<Instance>, row: ResourceStatus) -> ResourceStatus {
     let instance = &stored.record;
     let node = row.node.as_ref();

@@ -137,7 +137,8 @@ pub(super) fn of_deployment(stored: &Stored<Deployment>) -> Outline {
     }
 }
 
-/// Every linked region has the record. Only its home and its members' regions list it.
+/// Summarizes a global cluster, if this region is its home or has a member. Other linked regions have its record but do not list
+/// it.
 pub(super) fn of_global(global: &GlobalCluster, region: &RegionName) -> Option<Outline> {
     let is_here = global.home == *region || global.members.contains_key(region);
     (is_here && !global.is_deleted).then(|| Outline {

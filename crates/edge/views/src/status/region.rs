@@ -77,9 +77,9 @@ pub struct SentinelStatus {
     pub node: NodeId,
     /// Its zone.
     pub zone: ZoneName,
-    /// Where clients ask it about caches without transit encryption.
+    /// The address of the Sentinel for caches without transit encryption.
     pub address: Option<std::net::SocketAddr>,
-    /// Where clients ask it, by TLS, about caches with it.
+    /// The TLS address of the Sentinel for caches with transit encryption.
     pub tls_address: Option<std::net::SocketAddr>,
     /// The Sentinel's report on each cache that it watches; empty while its node is away.
     pub caches: BTreeMap<String, Watched>,
@@ -124,7 +124,7 @@ pub struct ResourceStatus {
     pub endpoint_port: u16,
     /// The address of its endpoint, where it has one of its own.
     pub endpoint_host: Option<std::net::IpAddr>,
-    /// Its trouble, in a sentence.
+    /// A sentence that describes the member's problem, if it has one.
     pub detail: Option<String>,
 }
 
@@ -137,7 +137,7 @@ pub async fn region_status(
     let sessions = remote.sessions().await?;
     let catalog = remote.catalog();
     let nodes = catalog.list::<NodeRecord>().await?;
-    // That call has brought the view up to date.
+    // The call to the leader has just brought the catalog view up to date.
     let view = catalog.view();
     let instances = view.list::<Instance>()?;
     let clusters = view.list::<Cluster>()?;
@@ -262,7 +262,7 @@ fn members<'a>(
     topology.members.keys().filter_map(row).collect()
 }
 
-/// The word that a state is written with.
+/// The serialized name of a state.
 pub(super) fn word(state: &impl Serialize) -> String {
     match serde_json::to_value(state) {
         Ok(serde_json::Value::String(word)) => word,

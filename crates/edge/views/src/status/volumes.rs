@@ -30,7 +30,7 @@ pub struct ClusterVolume {
     pub detail: Option<String>,
     /// Bytes that fit into each of the first protection groups.
     pub(crate) group_bytes: u64,
-    /// None while nobody has it open for writing.
+    /// The volume's log positions; none while no writer has it open.
     pub log: Option<LogStatus>,
     /// Its protection groups.
     pub groups: Vec<GroupStatus>,
@@ -49,7 +49,7 @@ pub struct LogStatus {
     pub last: Lsn,
     /// Bytes that records carried since the volume was opened, each counted once.
     pub payload_bytes: u64,
-    /// The same, counted for each copy whose node took them.
+    /// Payload bytes sent since the volume was opened, counted once for each copy that received them.
     pub sent_bytes: u64,
     /// The time of the report, in milliseconds since the volume was opened.
     pub at_ms: u64,
@@ -62,9 +62,9 @@ pub struct LogStatus {
 pub struct LogRate {
     /// Records that are written each second.
     pub records_per_s: u64,
-    /// Their bytes.
+    /// Payload bytes written each second.
     pub payload_bytes_per_s: u64,
-    /// Bytes that are sent for them, to all copies.
+    /// Bytes sent each second, summed over all copies.
     pub sent_bytes_per_s: u64,
 }
 
@@ -77,7 +77,7 @@ pub struct GroupStatus {
     pub membership: MembershipEpoch,
     /// The segment that is being replaced, and the one that comes in its place.
     pub replacement: Option<Replacement>,
-    /// Six; seven while one is being replaced.
+    /// The group's segments: six, or seven while one is being replaced.
     pub segments: Vec<SegmentStatus>,
 }
 
@@ -101,12 +101,11 @@ pub struct SegmentStatus {
     pub zone: ZoneName,
     /// The segment complete LSN; none while the segment is unreachable.
     pub scl: Option<Lsn>,
-    /// Its size: pages, without those that it shares with what it was cloned from, and log that is not in pages yet. None
-    /// while it is away.
+    /// The segment's size: its unshared pages, plus log that is not yet coalesced. None while it is unreachable.
     pub bytes: Option<u64>,
     /// Whether it keeps pages beside its log. One segment of a group does on each node. None while it is away.
     pub has_pages: Option<bool>,
-    /// Log of its group up to VDL that it lacks, in LSNs: at most so many records. None while it is away.
+    /// How many LSNs the segment is behind its group's durable point. None while it is unreachable.
     pub behind: Option<u64>,
     /// Its state.
     pub health: Health,
@@ -129,7 +128,7 @@ pub enum Health {
 }
 
 impl Health {
-    /// Every one.
+    /// All health states.
     pub const ALL: [Health; 4] = [
         Health::Sound,
         Health::Filling,
@@ -137,7 +136,7 @@ impl Health {
         Health::Away,
     ];
 
-    /// The word for it.
+    /// The health state's name in the output.
     pub fn as_str(self) -> &'static str {
         match self {
             Health::Sound => "sound",
@@ -228,7 +227,7 @@ pub(super) fn of_clusters(
 
 fn survey(id: &str, cluster: &Cluster, volume: &Volume, sessions: &Sessions) -> ClusterVolume {
     let reports = reports(&cluster.resource_id, sessions);
-    // A writer that was replaced and does not know it yet tells of an older epoch.
+    // Ignore reports from an older epoch: a replaced writer may not know yet that it was replaced.
     let writers = reports
         .iter()
         .filter_map(|(_, report)| report.writer.clone());
@@ -391,7 +390,7 @@ mod tests {
         assert_eq!(
             rows,
             [
-                // Four tell, and a write quorum of them has 90.
+                // Four segments report, and their write quorum has reached 90.
                 (0, Some(0), Health::Sound),
                 (1, Some(0), Health::Sound),
                 (2, Some(0), Health::Sound),

@@ -19,7 +19,7 @@ use crate::host::messages::{
 use crate::host::types::{AppendRequest, GroupId, Vote, VoteRequest, VoteResponse};
 use crate::types::Voter;
 
-/// Longest time in which a replica that was told to lead tries to.
+/// How long a replica keeps campaigning after it was asked to take over leadership.
 const CAMPAIGN_TIME: Duration = Duration::from_secs(3);
 
 impl Host {
@@ -97,7 +97,7 @@ impl Host {
         for (at, (group, ask)) in bundle.asks.into_iter().enumerate() {
             answers.push(Answer::Refused(String::from("it took too long")));
             match self.registry.get(group) {
-                // A peer's replica may be slightly ahead of this one, or behind; that is nothing to log.
+                // A missing group is normal and not logged: peers start and stop their replicas at slightly different times.
                 None => answers[at] = Answer::Refused(format!("{group} is not here")),
                 Some(cell) => {
                     working.spawn(async move { (at, cell.answer(from, ask).await) });
@@ -164,8 +164,8 @@ fn is_from_the_beginning(rpc: &AppendRequest) -> bool {
 }
 
 impl Cell {
-    /// Whether this replica joined a group that runs, and has nothing yet. Only the founding voters have the state machine's
-    /// initial state, so the entries alone would not give the same state here.
+    /// Whether this replica joined an existing group and still needs a snapshot. Only the founding voters have the state
+    /// machine's initial state, so the entries alone would not give the same state here.
     fn needs_a_state(&self) -> bool {
         self.origin.is_none() && self.log.is_empty()
     }
@@ -186,7 +186,7 @@ impl Cell {
                         if answer.is_success() {
                             let mut poll = self.poll.lock().expect("no holder panics");
                             poll.note_followed(leader, from.incarnation);
-                            // It gave way, and another leads.
+                            // Another replica leads, so any leadership transfer by this one is over.
                             self.stay();
                         }
                         Answer::Append(answer)
@@ -217,11 +217,12 @@ impl Cell {
 
     async fn answer_vote(self: &Arc<Self>, rpc: VoteRequest) -> Answer {
         let candidate = rpc.vote.leader_id;
-        // A candidate above this leader takes nothing from it any more: hear of it, and lead anew.
+        // A candidate with a higher term rejects this leader's appends. Probe the followers, so that the leader learns of that
+        // term and a new election follows.
         if candidate > self.log.vote().leader_id && self.leading().is_ok() {
             self.probe();
         }
-        // `save_vote` keeps the promise too; refusing here spares the wait.
+        // Refuse at once while this replica has promised its leader not to vote. `save_vote` enforces that too, but by waiting.
         if !self
             .log
             .guard()
@@ -240,7 +241,8 @@ impl Cell {
         }
     }
 
-    /// Has this replica lead: the leader gives way, promises run out, this one asks for votes.
+    /// Transfers leadership to this replica: the leader steps aside, the voters' lease promises expire, and this replica
+    /// campaigns.
     ///
     /// # Errors
     /// `Unavailable` when it does not lead after `timeout`.
@@ -252,9 +254,10 @@ impl Cell {
     }
 
     async fn elect_until_led(self: &Arc<Self>) -> Result<(), GroupError> {
-        /// Wait for votes, more at each try: a try ends the one before, and disks may be slow.
+        /// How long to wait for votes, multiplied by the attempt number. Each attempt cancels the previous one, and disks may be
+        /// slow.
         const VOTES: Duration = Duration::from_millis(80);
-        /// Wait for entries that this replica lacks.
+        /// How long to wait for missing log entries before trying to take over again.
         const ENTRIES: Duration = Duration::from_millis(10);
         let mut tries = 0;
         self.stay();
@@ -281,8 +284,8 @@ impl Cell {
         Ok(())
     }
 
-    /// Has the leader give way; whether this replica can be elected then. One that lacks entries cannot, and while it
-    /// asks for votes nobody else is elected who could bring them.
+    /// Asks the leader to step aside, and returns whether this replica can win. With missing entries it cannot, and its campaign
+    /// would keep others from being elected.
     async fn can_succeed(&self, leader: Option<Voter>) -> bool {
         /// Longest wait for the leader's answer.
         const ASIDE: Duration = Duration::from_millis(100);
@@ -299,8 +302,8 @@ impl Cell {
         }
     }
 
-    /// Gives way to a voter that has nearly all of the log. It has the leader's vote once it has the rest, which comes
-    /// soon: no commands are taken meanwhile.
+    /// Handles a request to hand leadership to a nearly caught-up voter. The leader stops accepting commands, and grants its vote
+    /// once that voter has the whole log.
     fn answer_heir(&self, heir: Voter) -> Answer {
         if self.server().borrow().state != ServerState::Leader {
             return Answer::Done;

@@ -65,7 +65,7 @@ impl Mark {
     }
 }
 
-/// The voters of the group at a mark that was given to its machine.
+/// Decodes the group's voters from the applied-position marker that its state machine stored.
 ///
 /// # Errors
 /// When the bytes are no mark.
@@ -146,8 +146,8 @@ impl Applied {
         failed(ErrorVerb::Write, e)
     }
 
-    /// Applies the entries, those up to a change of the voters apart from those behind it: so a mark says who the voters
-    /// were when the machine applied a command.
+    /// Applies entries in batches split at membership changes, so that each batch's marker names the voters in force for its
+    /// commands.
     fn apply_now(&mut self, entries: &[Entry]) -> io::Result<Vec<Answers>> {
         let changes = |entry: &Entry| matches!(entry.payload, EntryPayload::Membership(_));
         let mut answers = Vec::with_capacity(entries.len());
@@ -272,7 +272,7 @@ impl RaftStateMachine<Types> for Applied {
     }
 }
 
-/// Builds a "snapshot": all that was applied when it was made is durable when it is done.
+/// openraft's snapshot builder. It writes no snapshot, and only flushes the state machine to disk.
 pub(crate) struct Flusher {
     machine: Arc<dyn DurableMachine>,
     log: GroupLog,

@@ -28,12 +28,12 @@ use crate::types::{Voter, VoterId};
 
 pub(crate) type ServerMetrics = RaftServerMetrics<VoterId, Voter>;
 
-/// How long a leader's empty messages go out one by one after a follower refused a notice.
+/// After a follower rejects a commit notice, the leader sends real heartbeats instead of notices for this long.
 const PROBE_TIME: Duration = Duration::from_millis(1_000);
-/// How long a leader that yields does not lead.
+/// How long a leader suspends its leadership during a transfer to another voter.
 const YIELD_TIME: Duration = Duration::from_millis(1_500);
 
-/// Whether a follower has to hear the leader itself, and not by notice.
+/// The deadline until which the leader sends real heartbeats, whose replies openraft sees, instead of one-way commit notices.
 #[derive(Default)]
 pub(crate) struct Probe {
     until: AtomicU64,
@@ -227,7 +227,7 @@ impl Cell {
         self.log.guard().drop_lease();
     }
 
-    /// Takes up leading again after `give_way`.
+    /// Cancels `give_way`, so that this replica may lead again.
     pub(crate) fn stay(&self) {
         *self.yielding() = None;
     }
@@ -239,11 +239,11 @@ impl Cell {
 
     /// Has openraft send each follower a message, which goes as a notice of what is committed.
     pub(crate) async fn tell_followers(&self) {
-        // It fails when the replica has stopped.
+        // This fails only if the replica has stopped.
         let _ = self.raft.trigger().heartbeat().await;
     }
 
-    /// A follower may follow another leader or lack entries: lets it hear the leader itself, and the leader hear it.
+    /// Sends real heartbeats for a while, so that openraft finds out if a follower has another leader or lacks entries.
     pub(crate) fn probe(self: &Arc<Self>) {
         if self.probe.is_wanted() {
             return;
@@ -262,14 +262,14 @@ impl Cell {
     /// Flushes the machine and cuts the log, if it is time to.
     pub(crate) async fn flush_if_due(&self) {
         if self.kept.load(Ordering::Acquire) == 0 && self.pace.take() {
-            // It fails when the replica has stopped.
+            // This fails only if the replica has stopped.
             let _ = self.raft.trigger().snapshot().await;
         }
     }
 
-    /// Tells the other voters one by one to lead, until one has heard it.
+    /// Asks the other voters in turn to take over leadership, until one accepts.
     pub(crate) async fn leave_to_others(&self) {
-        /// Longest wait for one of them.
+        /// Timeout for asking one voter to take over.
         const WAIT: Duration = Duration::from_millis(300);
         for (id, voter) in self.nodes() {
             if id == self.own() {

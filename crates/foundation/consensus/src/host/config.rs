@@ -13,7 +13,7 @@ pub(crate) const PROMISE: Duration = Duration::from_millis(500);
 /// How long a leader may read after a quorum confirmed it, counted from before it asked, by its own clock.
 /// Shorter than `PROMISE` by a fifth: clocks may differ in rate by 10 % over this time.
 pub(crate) const LEASE: Duration = Duration::from_millis(400);
-/// Rest of a lease below which a read has it renewed ahead of time.
+/// A read renews the leader's lease early when less than this remains.
 pub(crate) const LEASE_RENEWED_BELOW: Duration = Duration::from_millis(150);
 /// Longest wait for one voter's confirmation.
 pub(crate) const CONFIRM_TIMEOUT: Duration = Duration::from_millis(400);
@@ -30,13 +30,13 @@ pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Backoff after the first attempt to form a group whose other voters are not up yet. It grows linearly, because each attempt
 /// cancels the previous one.
 pub(crate) const FORM_RETRY_MS: std::ops::Range<u64> = 25..45;
-/// How often the preferred leader tries at that pace; then at the pace of other elections.
+/// The number of quick election attempts by a new group's preferred leader, before it falls back to normal election timeouts.
 pub(crate) const FORM_TRIES_MAX: u32 = 16;
 /// The quick election attempts after a leader is known to be dead. Their first backoff is four times that of a new group.
 pub(crate) const SUCCEED_TRIES: u32 = FORM_TRIES_MAX - 3;
 /// Stagger of elections after a leader's host came back without its leadership.
 pub(crate) const REELECT_MS: std::ops::Range<u64> = 20..320;
-/// How much longer a replica waits that was seen to have less of the log than others.
+/// Multiplier of the election timeout for a replica whose log is known to be behind another's.
 pub(crate) const OUTRANKED_FACTOR: u32 = 3;
 /// How often the host polls for groups that need an election.
 pub(crate) const POLL_EVERY: Duration = Duration::from_millis(50);
@@ -47,8 +47,8 @@ pub(crate) const PROPOSALS_WAITING_MAX: usize = 8_192;
 pub(crate) const COMMANDS_PER_ENTRY_MAX: usize = 512;
 /// Bytes of commands in one log entry; a larger command has an entry to itself.
 pub(crate) const ENTRY_BYTES_MAX: usize = 1 << 20;
-/// Entries of one group in flight at a time; what comes meanwhile waits for the next one, together. A second one would make both
-/// smaller: measured, that costs a fifth of the proposals that a core can carry.
+/// Maximum log entries in flight for one group. Commands that arrive meanwhile are batched into the next. Allowing two shrinks
+/// the batches, and was measured to cost a fifth of a core's throughput.
 pub(crate) const ENTRIES_IN_FLIGHT_MAX: usize = 1;
 
 /// Entries in one message to a follower.
@@ -66,13 +66,13 @@ pub(crate) const BUNDLES_IN_FLIGHT_MAX: usize = 2;
 pub(crate) const BUNDLE_MESSAGES_MAX: usize = 256;
 /// Messages to one peer that wait; more are dropped, as by a network.
 pub(crate) const MESSAGES_WAITING_MAX: usize = 16_384;
-/// How long the notice of a commit waits when more is about to be written: appended entries carry it, too.
+/// How long a commit notice is delayed when more writes are queued, since the next append carries the commit index anyway.
 pub(crate) const NOTICE_DELAY: Duration = Duration::from_millis(15);
 /// A group whose appends are closer together than this is busy.
 pub(crate) const BUSY_WITHIN: Duration = Duration::from_millis(5);
 /// How long the notice of a busy group waits for the next entries, when none are queued yet.
 pub(crate) const BUSY_NOTICE_DELAY: Duration = Duration::from_millis(4);
-/// How long a busy group's entries gather for a follower that the last commit did not need.
+/// Delay between a busy group's appends to a follower that the last commit did not need, so that its batches grow.
 pub(crate) const SPARE_FOLLOWER_PAUSE: Duration = Duration::from_millis(8);
 /// Backoff before a lost commit notice is resent.
 pub(crate) const NOTICE_AGAIN_AFTER: Duration = Duration::from_millis(400);
@@ -131,9 +131,9 @@ impl Default for HostConfig {
 /// A group's first voters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Origin {
-    /// All of them, this one included.
+    /// All initial voters, including this one.
     pub voters: Vec<Voter>,
-    /// The one that asks for votes at once.
+    /// The voter that starts the first election at once.
     pub preferred_leader: VoterId,
     /// Whether the group is known to have had a leader. A voter without a log then lacks what another one has.
     pub has_served: bool,

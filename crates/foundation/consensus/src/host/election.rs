@@ -19,7 +19,7 @@ pub(crate) enum Seen {
         leader: VoterId,
         /// When its host was last heard.
         heard: BootTime,
-        /// Its host was started again after it was followed, or its process has ended: either ends leadership.
+        /// When the leader's process was seen to restart or exit, either of which ends its leadership.
         gone: Option<BootTime>,
     },
 }
@@ -29,7 +29,7 @@ pub(crate) enum Seen {
 pub(crate) struct Patience {
     /// Silence of the leader's host, or time without a leader.
     pub(crate) silence: Duration,
-    /// Time after the leader's host was started again, or ended.
+    /// The election timeout after the leader's process has restarted or exited.
     pub(crate) restart: Duration,
 }
 

@@ -23,7 +23,8 @@ pub(crate) struct Guard {
 }
 
 impl Guard {
-    /// After a start. Promises are not on disk: whoever has voted before may have promised, just before it ended.
+    /// The state after a restart. Lease promises are not persisted, so a replica that has voted before assumes that it has just
+    /// made one.
     pub(crate) fn opened(vote: Option<&Vote>, now: BootTime) -> Guard {
         Guard {
             following: vote.map(|vote| vote.leader_id),
@@ -50,8 +51,8 @@ impl Guard {
         self.promised_until.since(now)
     }
 
-    /// Before `vote` is saved: from here on nobody below it is promised anything. Returns how long the saving has to
-    /// wait. A committed vote does not wait: a quorum gave it already, and that quorum held no promise.
+    /// Call before saving `vote`: lower leaders get no more lease promises. Returns how long the save must wait for the current
+    /// promise to expire. A committed vote need not wait, since a quorum without promises already granted it.
     pub(crate) fn begin_vote(&mut self, vote: &Vote, now: BootTime) -> Duration {
         let wait = if vote.committed {
             Duration::ZERO
@@ -65,7 +66,7 @@ impl Guard {
         wait
     }
 
-    /// A quorum promised itself to `leader`, which is this replica and asked at `asked`.
+    /// Extends this leader's read lease, after a quorum confirmed the request that it sent at `asked`.
     pub(crate) fn extend_lease(&mut self, leader: LeaderId, asked: BootTime) {
         if self.following != Some(leader) {
             return;
@@ -96,7 +97,7 @@ impl Guard {
         self.following == Some(leader) && self.epoch == epoch
     }
 
-    /// The epoch that a permit without a lease is bound to.
+    /// The lease's generation number. Read permits are valid only while it is unchanged.
     pub(crate) fn epoch(&self) -> u64 {
         self.epoch
     }

@@ -93,9 +93,8 @@ impl HostedGroup {
             .map_err(|_| late(timeout))?
     }
 
-    /// Puts the command behind all that were submitted here before it. Commands come into the log in this order, and one
-    /// that is lost takes those behind it with it, if each is waited for to its end: one that is dropped before it is
-    /// written is left out, and those behind it are not.
+    /// Queues a command behind all earlier ones. Commands enter the log in order, and losing one loses all later ones. The
+    /// exception is a command whose handle is dropped before it is written: only that one is skipped.
     ///
     /// # Errors
     /// The command was surely not accepted: `NotLeader`, or `Unavailable` when too many wait.
@@ -179,7 +178,7 @@ impl HostedGroup {
     pub async fn applied_beyond(&self, index: u64) {
         let mut applied = self.cell.applied.subscribe();
         let beyond = |last: &Option<LogId>| last.index().is_some_and(|last| last > index);
-        // The sender lives as long as this.
+        // This wait cannot fail, because `self` keeps the channel's sender alive.
         let _ = applied.wait_for(beyond).await;
     }
 
@@ -285,7 +284,8 @@ impl HostedGroup {
             if behind.next().is_none() {
                 return Ok(());
             }
-            // Another leader added them, perhaps, and this one's log still has all entries.
+            // Truncate the log's start, so that empty learners get a snapshot. If an earlier leader added them, this log may
+            // still be complete.
             self.cut_beginning().await?;
             tokio::time::sleep(CHANGE_PAUSE).await;
         }
@@ -313,7 +313,7 @@ impl HostedGroup {
         let matched = self.progress().matched;
         let furthest = voters.iter().max_by_key(|v| matched.get(&v.id()));
         if let Some(heir) = furthest {
-            // When it does not hear this, the voters ask for votes by themselves a second later.
+            // Best effort: if the successor misses this request, a normal election follows a second later.
             let _ = cell.hub.post(heir).ask(cell.id, Ask::Campaign).await;
         }
     }
@@ -327,7 +327,7 @@ impl HostedGroup {
         self.cell.elect(timeout).await
     }
 
-    /// Asks another voter to try to become the leader, whoever leads; whether its replica runs and does.
+    /// Asks another voter to campaign for leadership. Returns whether its replica is running and accepted.
     ///
     /// # Errors
     /// `Unavailable` when the voter is unknown or does not answer.
@@ -343,7 +343,8 @@ impl HostedGroup {
     }
 }
 
-/// While it exists the group's leader holds no lease: a quorum of the voters before may be none of those after.
+/// A guard that disables the leader's read lease during a membership change: a quorum of the old voters may not be one of the
+/// new.
 struct Change<'a>(&'a Cell);
 
 impl Change<'_> {

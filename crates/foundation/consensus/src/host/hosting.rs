@@ -71,8 +71,8 @@ fn unavailable(e: impl std::fmt::Display) -> GroupError {
     GroupError::Unavailable(e.to_string())
 }
 
-/// openraft without a clock of its own: who asks for votes when is decided here, and a leader's life is told by the
-/// pulse. `heartbeat_interval` is how long it waits for an append's answer, `election_timeout_min` for a vote's; by
+/// Configures openraft without its own timers: this crate starts elections, and host heartbeats show that a leader is alive.
+/// `heartbeat_interval` is how long it waits for an append's answer, `election_timeout_min` for a vote's; by
 /// `election_timeout_max` it refuses votes after each append.
 fn raft_config() -> Config {
     Config {
@@ -89,7 +89,7 @@ fn raft_config() -> Config {
     }
 }
 
-/// Takes a group's number while it is being started.
+/// A guard that reserves a group's id while the group is being started.
 struct Starting<'a>(&'a Mutex<HashSet<GroupId>>, GroupId);
 
 impl Drop for Starting<'_> {
@@ -333,7 +333,7 @@ impl Host {
         Ok(cell)
     }
 
-    /// Tells that the process of a peer has ended: what it led needs another leader at once, and not after its silence.
+    /// Reports that a peer's process has exited, so that the groups that it led elect new leaders without waiting for a timeout.
     pub fn peer_ended(&self, peer: VoterId) {
         if let Some(post) = self.hub.known(peer) {
             post.note_ended();
@@ -356,8 +356,8 @@ impl Host {
         Ok(keys.into_iter().filter_map(group).map(GroupId).collect())
     }
 
-    /// Ends this node's replica of a group; its log stays. When it leads another voter is told to, because the pulse
-    /// of this host goes on.
+    /// Stops this node's replica of a group, and keeps its log. A leader hands over first, since this host's continuing
+    /// heartbeats would prevent an election.
     pub async fn stop_group(&self, id: GroupId) {
         if let Some(cell) = self.registry.remove(id) {
             let led = cell.leading().is_ok();
@@ -417,7 +417,7 @@ impl Host {
     }
 }
 
-/// Reads a replica's log and how far its machine is, after a snapshot whose loading was cut short is loaded. Blocks.
+/// Opens a replica's log and reads its applied position, after finishing any interrupted snapshot install. Blocks.
 fn open_replica(
     id: GroupId,
     own: VoterId,
@@ -428,7 +428,7 @@ fn open_replica(
 ) -> Result<(GroupLog, Mark), GroupError> {
     let log = GroupLog::open(id, own, shared).map_err(unavailable)?;
     if let Err(e) = kept.load(id, machine) {
-        // With its old state still there, the replica is sent another one.
+        // This is not fatal if the old state is intact: the leader will send another snapshot.
         tracing::error!(group = %id, error = %e, "a stored snapshot cannot be loaded");
     }
     if !machine.is_whole() {
@@ -444,7 +444,7 @@ fn open_replica(
         }
         (None, None) => Mark::default(),
     };
-    // The machine is ahead of the log by a snapshot, or by what it was born with.
+    // The state machine may be ahead of the log, after a snapshot install or because it was created with an initial state.
     if !log.reaches(mark.last).map_err(unavailable)? {
         machine.flush().map_err(unavailable)?;
         log.note_flushed(&mark.meta()).map_err(unavailable)?;

@@ -58,7 +58,7 @@ impl KeptSnapshots {
         File::open(&self.folder)?.sync_all()
     }
 
-    /// Keeps the snapshot. Blocks.
+    /// Stores a received snapshot durably, so that its install can be repeated after a crash. Blocks.
     pub(crate) fn keep(
         &self,
         group: GroupId,
@@ -77,7 +77,7 @@ impl KeptSnapshots {
         self.sync_folder()
     }
 
-    /// Has the machine load what is kept of the group, unless it has that already. Blocks.
+    /// Installs the group's stored snapshot in the state machine, unless that is already done. Blocks.
     ///
     /// # Errors
     /// When the bytes are damaged or the machine fails. The stored snapshot stays.
@@ -110,7 +110,7 @@ impl KeptSnapshots {
 
     /// Removes the group's stored snapshot. Blocks.
     pub(crate) fn drop_kept(&self, group: GroupId) -> io::Result<()> {
-        // The mark first: bytes without one are removed by the next start.
+        // Delete the marker file first: the next start cleans up snapshot data without one.
         for kind in [MARK, BYTES] {
             match std::fs::remove_file(self.path(group, kind)) {
                 Ok(()) => self.sync_folder()?,
@@ -155,7 +155,7 @@ mod tests {
         assert_eq!(names(&folder), both);
         assert_eq!(kept.mark(group).unwrap().unwrap(), b"mark");
 
-        // Again, in place of the first.
+        // A second snapshot replaces the first.
         kept.keep(group, received(home.path()), b"later").unwrap();
         assert_eq!(names(&folder), both);
         assert_eq!(kept.mark(group).unwrap().unwrap(), b"later");

@@ -20,8 +20,8 @@ pub trait DurableMachine: Send + Sync + 'static {
     /// When the store cannot be read.
     fn mark(&self) -> io::Result<Option<Vec<u8>>>;
 
-    /// Whether there is a state, be it an empty one: false from the time when `read_snapshot` takes the old state away to its
-    /// end, also after a crash in between.
+    /// Whether the state machine has a valid state, even an empty one. False while `read_snapshot` replaces it, and after a crash
+    /// during that.
     fn is_whole(&self) -> bool;
 
     /// Applies commands in order, atomically together with `mark`; one answer per command. Not synced. Called with no

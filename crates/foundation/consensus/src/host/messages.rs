@@ -70,7 +70,7 @@ pub(crate) struct Piece {
     pub(crate) bytes: Bytes,
 }
 
-/// All pieces are there: load them.
+/// A request to install a snapshot whose pieces have all been sent.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Install {
     pub(crate) from: VoterId,

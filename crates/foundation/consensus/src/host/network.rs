@@ -27,11 +27,12 @@ use crate::types::{Voter, VoterId};
 
 type AskError = RPCError<VoterId, Voter, RaftError<VoterId>>;
 
-/// Longest wait for a silent peer; then openraft is told, and asks again.
+/// How long to wait for an unresponsive peer before reporting it to openraft, which then retries.
 const SILENT_WAIT: Duration = Duration::from_millis(APPEND_TIMEOUT_MS - 200);
 /// Shortest and longest pause after an error.
 const BACKOFF_MS: (u64, u64) = (20, 640);
-/// The replicas of a new group start at slightly different times. Asking again is quicker than a second election.
+/// Retry delays for a new group's first vote request. Replicas start at slightly different times, and a retry is quicker than a
+/// second election.
 const FIRST_VOTE_PAUSES_MS: [u64; 4] = [1, 2, 4, 8];
 
 /// Creates one group's clients for its peers.
@@ -73,7 +74,7 @@ impl RaftNetworkFactory<Types> for Network {
     }
 }
 
-/// Openraft repeats at once after every other kind of error.
+/// Reports an RPC error as `Unreachable`, the only kind after which openraft backs off.
 fn unreachable(e: &(impl std::error::Error + 'static)) -> AskError {
     RPCError::Unreachable(Unreachable::new(e))
 }
@@ -97,7 +98,8 @@ impl RaftNetwork<Types> for Peer {
             .synced(rpc.leader_commit)
             .await
             .map_err(|e| unreachable(&e))?;
-        // Without entries it tells a commit, or that the leader is alive, which is the pulse's business.
+        // An empty append only carries the commit index, so send it as a cheap notice. Host heartbeats already show that the
+        // leader is alive.
         if rpc.entries.is_empty() && !self.probe.is_wanted() {
             self.post.notice(self.group, rpc, self.notice_delay());
             return Ok(AppendResponse::Success);
@@ -105,7 +107,8 @@ impl RaftNetwork<Types> for Peer {
         let last = rpc.entries.last().map(|entry| entry.log_id);
         match self.post.ask(self.group, Ask::Append(rpc)).await {
             Ok(Answer::Append(answer)) => {
-                // openraft sends a follower nothing more until this returns.
+                // Pause if the commit did not need this follower. openraft sends it nothing until this returns, so its next batch
+                // grows.
                 if answer.is_success()
                     && self.log.is_busy()
                     && last.is_some_and(|last| self.log.is_committed(last))

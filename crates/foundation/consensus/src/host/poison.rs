@@ -4,7 +4,7 @@ use std::io;
 
 use tokio::sync::watch;
 
-/// Set once, never taken back.
+/// A flag that is set for good when the host's storage fails.
 pub(crate) struct Poison {
     why: watch::Sender<Option<String>>,
 }
@@ -40,7 +40,7 @@ impl Poison {
         }
     }
 
-    /// Waits until it is set; returns why.
+    /// Waits until the host's storage has failed, and returns why.
     pub(crate) async fn wait(&self) -> String {
         let mut seen = self.why.subscribe();
         match seen.wait_for(Option::is_some).await {

@@ -60,7 +60,7 @@ pub(crate) struct LeaderWatch {
     outranked: bool,
     patience: Patience,
     silence_ms: std::ops::Range<u64>,
-    /// Tries left at the pace of a group that is being formed, or whose leader is known to be gone.
+    /// Remaining election attempts with a short timeout, used when the group is new or its leader is known to be dead.
     quick_tries: u32,
 }
 
@@ -101,19 +101,20 @@ impl LeaderWatch {
         self.followed = Some((leader, incarnation));
         self.remembered = None;
         if self.outranked {
-            // The leader brings what this replica lacks.
+            // Return to the normal election timeout: the leader will bring this replica's log up to date.
             self.draw_patience();
         }
     }
 
-    /// A host sends snapshots. If it leads this group too, its greeting may wait behind them.
+    /// Records that a host is sending snapshots. If it is this group's remembered leader, keeps trusting it: its first message
+    /// may be queued behind them.
     pub(crate) fn note_refilling(&mut self, from: VoterId) {
         self.remembered
             .take_if(|vote| vote.leader_id.node_id == from);
     }
 
-    /// A voter refused this replica its vote because it has more of the log. That one can be elected, and is not if this
-    /// one keeps ahead of it with higher votes: it waits longer until it asks again than any other does.
+    /// Records that a voter with a longer log refused its vote. This replica then delays its next campaign, or its rising terms
+    /// would keep that voter from winning.
     pub(crate) fn note_outranked(&mut self) {
         if !self.outranked {
             self.outranked = true;
@@ -122,13 +123,13 @@ impl LeaderWatch {
         }
     }
 
-    /// Whether only trouble with a host can call for an election here.
+    /// Whether the group is stable, so that only a host's failure could require an election.
     pub(crate) fn is_settled(&self) -> bool {
         self.role == Role::Idle
             || (matches!(self.role, Role::Follows(_, true)) && self.remembered.is_none())
     }
 
-    /// Whether another voter is to lead before this one can.
+    /// Whether another voter is known to have a longer log, and so should be elected instead.
     pub(crate) fn is_outranked(&self) -> bool {
         self.outranked
     }
@@ -157,7 +158,7 @@ impl LeaderWatch {
         }
         self.asked = now;
         self.quick_tries = match seen {
-            // Others ask as well, and votes may be split.
+            // Allow quick retries: other replicas campaign too when a leader dies, and votes may be split.
             Seen::Leader { gone: Some(_), .. } => SUCCEED_TRIES,
             _ => self.quick_tries.saturating_sub(1),
         };

@@ -57,7 +57,7 @@ pub(crate) struct Hub {
     pub(crate) registry: Arc<Registry>,
     pub(crate) poison: Arc<Poison>,
     pub(crate) counters: Counters,
-    /// Silence after which nothing but votes and pulses is sent to a peer.
+    /// After a peer has been silent for this long, it is sent only vote requests and heartbeats.
     pub(crate) silence: Duration,
     posts: Mutex<BTreeMap<VoterId, Arc<Post>>>,
 }
@@ -120,8 +120,8 @@ impl Hub {
         posts.retain(|id, _| wanted(*id));
     }
 
-    /// Whether this host has anything to do with `peer`: not by a link that is cut, and with nobody once its storage
-    /// has failed or while it is muted, so that the others take it for dead.
+    /// Whether this host may communicate with `peer`. False over a cut link, and for all peers while this host is muted or its
+    /// storage has failed, so that they consider it dead.
     pub(crate) fn talks_to(&self, peer: VoterId) -> bool {
         !self.faults.is_cut(peer) && !self.poison.is_set() && !self.way.is_muted()
     }
@@ -153,9 +153,10 @@ struct Queue {
     waiting: VecDeque<Outgoing>,
     notices: BTreeMap<GroupId, AppendRequest>,
     notices_due: bool,
-    /// Whether notices go even without other messages.
+    /// Whether queued commit notices are due to be sent, even without other messages to bundle them with.
     sends_notices: bool,
-    /// Notices that did not arrive. They wait apart, or a lane would send them again at once, without end.
+    /// Commit notices that were lost. They wait in a separate queue, so that they are resent after a backoff and not in a tight
+    /// loop.
     unheard: BTreeMap<GroupId, AppendRequest>,
     lanes: usize,
 }
@@ -200,12 +201,12 @@ impl Post {
         restarted
     }
 
-    /// Waits until the peer is heard; at once when it was not long ago, or never yet.
+    /// Waits until the peer is heard from. Returns at once if it was heard recently, or has never been heard.
     pub(crate) async fn reachable(&self, silence: Duration) {
         let fresh = |heard: &Heard| {
             heard.incarnation.is_none() || BootTime::now().since(heard.at) < silence
         };
-        // The sender lives as long as this.
+        // This wait cannot fail, because `self` owns the channel's sender.
         let _ = self.heard.subscribe().wait_for(fresh).await;
     }
 
@@ -244,8 +245,8 @@ impl Post {
             .unwrap_or_else(|_| Err(self.unreachable("the host is stopping")))
     }
 
-    /// Tells the peer what the group committed; the answer matters only when it is a refusal. The notice waits for
-    /// `delay`, because entries that go meanwhile tell it, too.
+    /// Sends the peer the group's commit index after `delay`, since an append may carry it first. The reply matters only if it is
+    /// a refusal.
     pub(crate) fn notice(self: &Arc<Self>, group: GroupId, append: AppendRequest, delay: Duration) {
         let mut queue = self.queue();
         queue.notices.insert(group, append);
@@ -364,8 +365,8 @@ impl Post {
         Ok(answer.answers)
     }
 
-    /// A follower that refuses a notice follows another leader, or lacks entries: the group has to hear it itself.
-    /// One that did not hear it hears it again: without writes nothing else would ever tell it.
+    /// Handles the reply to a commit notice. A refusal triggers real heartbeats, since the follower has another leader or lacks
+    /// entries. A lost notice is resent, since an idle group sends nothing else.
     fn check_notice(
         self: &Arc<Self>,
         group: GroupId,

@@ -107,7 +107,7 @@ async fn answer(
             }
             return;
         }
-        // Once it was in the log another leader may find it on another replica, and commit it.
+        // The outcome is unknown once the entry was in the log: a new leader may find it on another replica and commit it.
         Ok(Err(ClientWriteError::ForwardToLeader(to))) if !logged.load(Ordering::SeqCst) => {
             GroupError::NotLeader(to.leader_node)
         }

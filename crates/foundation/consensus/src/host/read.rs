@@ -33,8 +33,7 @@ pub struct ReadPermit {
 }
 
 impl ReadPermit {
-    /// Whether what was read up to here may be answered. A process that was stopped between reading and asking finds
-    /// its permit run out.
+    /// Whether the data read so far may be returned. If the process was paused after its read, the permit has expired.
     #[must_use]
     pub fn still_valid(&self) -> bool {
         BootTime::now() < self.until
@@ -70,7 +69,7 @@ impl Cell {
             if let Some(permit) = self.confirm(leader).await {
                 return Ok(permit);
             }
-            // Another leads, or the network is bad.
+            // No quorum confirmed: fail if another replica leads, and otherwise retry.
             self.leading()?;
             tokio::time::sleep(ROUND_PAUSE).await;
         }
@@ -117,9 +116,8 @@ impl Cell {
         }
     }
 
-    /// Asks all voters to promise themselves to this leadership. With a quorum of them it holds a lease from before
-    /// the question, unless voters are being changed or the answers took too long: then the permit stands on its own,
-    /// as the read index does, and is bounded all the same.
+    /// Confirms leadership with a quorum, whose voters promise not to vote for a while. That gives a lease from before the
+    /// request. During a membership change or after slow replies it gives only one time-limited permit, as ReadIndex does.
     async fn confirm(self: &Arc<Self>, leader: LeaderId) -> Option<ReadPermit> {
         let membership = self.server().borrow().membership_config.clone();
         let asked = BootTime::now();

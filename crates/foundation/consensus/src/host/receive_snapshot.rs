@@ -70,7 +70,7 @@ impl Incoming {
         Ok(())
     }
 
-    /// The piece's transfer, out of the table while it is written to: an error then drops it and its file.
+    /// Removes a snapshot transfer from the table while a piece is written, so that an error drops the transfer and its file.
     fn taken_out(&self, piece: &Piece) -> io::Result<Transfer> {
         let earlier = self.lock().remove(&piece.group);
         if piece.offset > 0 {

@@ -8,7 +8,7 @@ use crate::host::cell::Cell;
 use crate::host::types::GroupId;
 use crate::types::VoterId;
 
-/// Pause between two groups that greet a peer.
+/// Delay between the heartbeats that successive groups send to a restarted peer.
 const GREETING_PAUSE: Duration = Duration::from_millis(1);
 
 /// Groups by number.
@@ -42,7 +42,7 @@ impl Registry {
         cells.remove(&id)
     }
 
-    /// A peer was started: each group that is led here tells it how far it has got, one after the other.
+    /// After a peer has restarted, sends it a heartbeat from each group that this host leads, one at a time.
     pub(crate) fn greet(&self, peer: VoterId) {
         let led: Vec<_> = self
             .all()

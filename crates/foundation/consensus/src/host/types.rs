@@ -68,7 +68,7 @@ impl Payload {
         }
     }
 
-    /// The same, with a flag that tells later whether it ever reached this host's log.
+    /// Attaches a flag that shows later whether this payload ever reached the local log.
     pub(crate) fn tracked(mut self) -> (Payload, Arc<AtomicBool>) {
         let logged = Arc::new(AtomicBool::new(false));
         self.logged = Some(logged.clone());

@@ -27,7 +27,7 @@ const SWEEP_EVERY: Duration = Duration::from_secs(5);
 /// While all is well, a host skips one poll for every so many groups.
 const GROUPS_PER_SKIP: usize = 16;
 const SKIPS_MAX: usize = 20;
-/// A peer is well if it was heard within the first time, and has not restarted within the second.
+/// A peer counts as healthy if it was heard within this time, and has not restarted within the time below.
 const HEARD_WITHIN: Duration = Duration::from_millis(500);
 const RUNS_FOR: Duration = Duration::from_secs(5);
 
@@ -38,7 +38,7 @@ pub(super) async fn pulse(hub: Arc<Hub>, every_ms: u64) {
     loop {
         ticks.tick().await;
         for post in hub.posts() {
-            // A call and its answer show each side that the other is there.
+            // Skip the heartbeat if the peer was heard recently: any RPC proves both sides alive.
             let is_fresh =
                 BootTime::now().since(post.heard().at) < Duration::from_millis(every_ms * 3 / 4);
             if post.peer.id() != hub.pulse.from && !is_fresh {
@@ -146,7 +146,7 @@ impl Cell {
         {
             return;
         }
-        // It fails when the replica has stopped.
+        // This fails only if the replica has stopped.
         let _ = self.raft.trigger().elect().await;
     }
 

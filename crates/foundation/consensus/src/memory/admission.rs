@@ -47,7 +47,7 @@ enum Change {
 /// Decides whether a voter may take part, and readmits one that has lost its log.
 #[derive(Clone)]
 pub(crate) struct Admission {
-    /// None once the voter is shut down: answers that are still on their way must not keep its log open.
+    /// The voter's log. None after shutdown, so that pending RPC handlers do not keep it open.
     store: Arc<Mutex<Option<LogStore>>>,
     caller: Arc<Caller>,
     memory: Arc<Mutex<Memory>>,
@@ -115,7 +115,8 @@ impl Admission {
         Ok(())
     }
 
-    /// Returns once this voter takes part: as a founder, or after the group removed what it has forgotten.
+    /// Waits until this voter may take part: either as a founder, or after the group has removed its earlier incarnation, whose
+    /// log was lost.
     pub(crate) async fn settle(&self, own: &Voter, others: &[Voter]) -> Result<(), StorageError> {
         let question = self.question(own);
         let mut rounds = 0;
@@ -206,7 +207,7 @@ impl Admission {
             .map_err(|e| e.to_string())
     }
 
-    /// Answers the other voters.
+    /// Registers the RPC handlers for other voters' admission requests.
     pub(crate) fn route(&self, raft: &Raft, router: &mut Router) {
         let admission = self.clone();
         router.on(RECOGNIZE, move |who, question: Question| {
@@ -243,7 +244,7 @@ fn closed() -> StorageError {
     crate::log::failed(ErrorSubject::Store, ErrorVerb::Write, &why)
 }
 
-/// Only a voter itself may say that it has lost its log.
+/// Checks that the request comes from the voter that it names. Only a voter itself may report that it has lost its log.
 fn known(who: &Requester, question: &Question) -> Result<(), String> {
     let node = &question.voter.node;
     who.is_node(node)
@@ -259,7 +260,8 @@ async fn within(change: impl Future<Output = Result<(), String>>) -> Change {
     }
 }
 
-/// Has the group agree that `voter` is none. It takes all voters that are left, as one of them may have acted with it alone.
+/// Removes `voter` from the Raft membership. That needs all remaining voters, since one of them may have formed a quorum with it
+/// alone.
 async fn remove(raft: &Raft, voter: &Voter) -> Result<(), String> {
     let change = ChangeMembers::RemoveVoters(BTreeSet::from([voter.id()]));
     raft.change_membership(change, false)
@@ -268,7 +270,7 @@ async fn remove(raft: &Raft, voter: &Voter) -> Result<(), String> {
         .map_err(refusal)
 }
 
-/// Has the group give `voter` its state, then its vote.
+/// Adds `voter` as a learner, and promotes it once it has the group's state.
 async fn admit(raft: &Raft, voter: Voter) -> Result<(), String> {
     let id = voter.id();
     raft.add_learner(id, voter, true).await.map_err(refusal)?;

@@ -13,34 +13,34 @@ use serde::{Deserialize, Serialize};
 
 use crate::types::VoterId;
 
-/// Identifies a log since its folder was made.
+/// A random id for one incarnation of a voter's log. A voter that loses its log gets a new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Birth(pub(crate) u64);
 
 /// Where a voter stands in its group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Standing {
-    /// Its log is empty, and it does not know yet whether there was another one before.
+    /// The voter's log is empty, and it does not know yet whether it had an earlier one.
     Unsure,
-    /// It formed the group, with the others' logs of these births.
+    /// The voter co-founded the group. Holds the other founders' log ids.
     Founder(BTreeMap<VoterId, Birth>),
-    /// It had lost its log, and the group has removed it: it comes back as a new voter.
+    /// The voter lost its log, and the group has removed it. It rejoins as a new voter.
     Removed,
-    /// It is a voter of a group that was formed before it got its log, or before births were kept.
+    /// The voter's group was formed before its current log existed, or before log ids were recorded.
     Member,
 }
 
-/// A voter's own record.
+/// A voter's persistent record of its log's id and its standing in the group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Memory {
     pub(crate) birth: Birth,
     pub(crate) standing: Standing,
 }
 
-/// The answer to a voter that asks whether this one knows another birth of it.
+/// The reply to a voter that asks whether it is known under another log id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Recognition {
-    /// No other birth is known. The answering voter's own birth.
+    /// No other log of the asking voter is known. Holds the replying voter's own log id.
     NoOther(Birth),
     /// The group has had another log of that voter.
     Another,
@@ -58,7 +58,7 @@ pub(crate) enum Verdict {
 }
 
 impl Memory {
-    /// The record of a log that was opened without one: `empty` if it holds nothing at all.
+    /// The initial record for a log that has none. `empty`: the log holds nothing at all.
     pub(crate) fn first(birth: Birth, empty: bool) -> Memory {
         let standing = if empty {
             Standing::Unsure
@@ -85,7 +85,7 @@ impl Memory {
     }
 }
 
-/// Decides what an unsure voter is, by what the others answered: nothing if one did not.
+/// Decides from the others' replies whether a voter with an empty log is new, or has lost its log. A missing reply is `None`.
 pub(crate) fn decide_standing(answers: &BTreeMap<VoterId, Option<Recognition>>) -> Verdict {
     if answers.values().any(|a| *a == Some(Recognition::Another)) {
         return Verdict::Forgot;

@@ -80,7 +80,7 @@ async fn a_killed_leader_is_replaced_and_nothing_acknowledged_is_lost() {
         );
     }
     trio.restart(&mut world, 0).await;
-    // No write tells it: it finds its way by the pulse.
+    // The replica catches up through host heartbeats alone, without a further write.
     trio.until_applied(0, "after", "1").await;
     until("the old leader follows", || {
         let seen = trio.group(0).leadership();
@@ -104,7 +104,7 @@ async fn a_leader_whose_process_is_known_to_have_ended_is_replaced_before_its_si
     for at in [1, 2] {
         world.host(at).peer_ended(world.voter(0).id());
     }
-    // Within the minute that this waits, half of the silence.
+    // The write's deadline is half the election timeout, so success proves that the election did not wait for it.
     assert_ne!(trio.write("a=2").await, 0);
     world.stop().await;
 }
@@ -253,7 +253,7 @@ async fn a_permit_runs_out_by_itself() {
     let trio = Trio::start(&world, 1, 0).await;
     trio.leader().await;
     let permit = trio.group(0).read_permit(CALL).await.unwrap();
-    // As after SIGSTOP: time goes by between the read and the question.
+    // Simulate a SIGSTOP: time passes between the read and the check of its permit.
     until("the permit ran out", || !permit.still_valid()).await;
     assert!(trio.group(0).leadership().own, "and nobody else leads");
     assert!(trio.group(0).read_permit(CALL).await.unwrap().still_valid());
@@ -273,7 +273,7 @@ async fn leadership_is_handed_over() {
     trio.group(2).propose(b"k=2".to_vec(), CALL).await.unwrap();
     let third = world.voter(1).id();
     eventually("the third leads", || async {
-        // Its tries end after a while: whoever calls it calls again.
+        // A campaign gives up after a while, so the caller must repeat the request.
         let called = trio.group(2).call_to_lead(third, CALL).await.unwrap();
         assert!(called, "its replica runs");
         let since = Instant::now();
@@ -299,7 +299,7 @@ async fn a_replica_that_lacks_entries_lets_another_lead_until_it_has_them() {
     let heir = trio.group(1).clone();
     let term = trio.group(0).leadership().term;
     let elected = tokio::spawn(async move {
-        // Its tries end after a while: whoever wants it to lead asks again.
+        // A campaign gives up after a while, so the caller must repeat the request.
         eventually("a leader", || async { heir.elect(CALL).await.ok() }).await;
     });
     until("it asked for votes", || {

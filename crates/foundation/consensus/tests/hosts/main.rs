@@ -1,6 +1,6 @@
 //! Groups on real hosts. One program, because each would compile all of Raft's generic code again.
 
-// A test fails where it unwraps.
+// Tests may unwrap: a panic fails the test.
 #![allow(clippy::unwrap_used)]
 
 mod born;

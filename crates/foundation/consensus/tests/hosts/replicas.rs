@@ -29,7 +29,7 @@ async fn a_replica_that_was_away_past_the_purge_gets_a_snapshot() {
     trio.write("early=1").await;
     trio.until_applied(2, "early", "1").await;
     trio.crash(&mut world, 2).await;
-    // More than one piece of it.
+    // Make the state large enough that its snapshot takes several pieces.
     let large = "x".repeat(300_000);
     for n in 0..60 {
         trio.write(&format!("k{n}={n}")).await;
@@ -183,14 +183,14 @@ async fn a_host_killed_while_a_snapshot_is_loaded_loads_it_at_its_start() {
     for n in 0..60 {
         trio.write(&format!("k{n}={n}")).await;
     }
-    // Once while it arrives, once more at the next start.
+    // Interrupt the snapshot's install twice: on arrival, and again at the next start.
     trio.machines[2].loads_to_tear.store(2, Ordering::SeqCst);
     trio.restart(&mut world, 2).await;
     trio.write("late=1").await;
     let why = tokio::time::timeout(crate::world::DEADLINE, world.host(2).stopped()).await;
     assert!(why.unwrap().contains("cut short"));
     assert!(trio.machines[2].state().torn);
-    // Nobody else is there to send it again; and what it voted for and acknowledged still counts.
+    // No peer is left to resend the snapshot, and this replica's earlier votes and acknowledgements must still count.
     trio.crash(&mut world, 1).await;
     trio.crash(&mut world, 0).await;
     trio.crash(&mut world, 2).await;
@@ -222,7 +222,7 @@ async fn a_host_killed_while_a_snapshot_is_loaded_loads_it_at_its_start() {
     world.stop().await;
 }
 
-/// As a crash between the loading and the note of it: the machine is ahead of a log that knows nothing of that.
+/// Simulates a crash after a snapshot's install, before the log records it: the state machine is ahead of its log.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_machine_ahead_of_its_log_starts() {
     let mut world = World::start(3, short_log()).await;
@@ -276,7 +276,7 @@ async fn a_leader_that_is_stopped_leaves_the_group_to_others() {
     trio.leader().await;
     trio.write("k=1").await;
     trio.groups[0] = None;
-    // Its host lives on and pulses.
+    // Only the replica stops: its host keeps sending heartbeats.
     world
         .on(0, |host| async move { host.stop_group(GroupId(1)).await })
         .await;
@@ -380,7 +380,7 @@ async fn idle_groups_say_nothing() {
     }
     let traffic = |at: usize| world.host(at).traffic();
     let pulses = || (0..3).map(|at| traffic(at).pulses).sum::<u64>();
-    // All notices have gone out once a whole pulse brought none.
+    // All commit notices have been sent once a full heartbeat interval passes without one.
     let quiet = eventually("quiet", || async {
         let before: Vec<_> = (0..3).map(traffic).collect();
         let pulses_before = pulses();

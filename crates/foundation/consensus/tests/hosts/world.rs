@@ -42,7 +42,7 @@ pub(crate) struct Map {
     pub(crate) flushes: AtomicU64,
     pub(crate) snapshots_read: AtomicU64,
     pub(crate) fails: AtomicBool,
-    /// Loadings that are cut short from here on.
+    /// The number of upcoming snapshot installs to interrupt.
     pub(crate) loads_to_tear: AtomicU64,
 }
 
@@ -55,7 +55,7 @@ impl Map {
         self.state.lock().unwrap().clone()
     }
 
-    /// Has something in the state that no entry brought.
+    /// Writes directly to the state, bypassing the log.
     pub(crate) fn put(&self, key: &str, value: &str) {
         let mut state = self.state.lock().unwrap();
         state.values.insert(key.to_owned(), value.to_owned());
@@ -368,7 +368,7 @@ impl Trio {
         self.groups[at] = Some(started.unwrap());
     }
 
-    /// Ends a host of it the hard way.
+    /// Crashes one of the group's hosts.
     pub(crate) async fn crash(&mut self, world: &mut World, at: usize) {
         self.groups[at] = None;
         world.kill(at).await;

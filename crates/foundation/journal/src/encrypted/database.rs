@@ -16,7 +16,7 @@ use crate::damage::damaged;
 pub(super) struct RowCipher {
     pub(super) cipher: Cipher,
     pub(super) has_old_values: AtomicBool,
-    /// Writers share it. The migration holds it alone between reading a row and writing it again.
+    /// Writers hold this lock shared. The encryption migration holds it exclusively between reading a row and rewriting it.
     pub(super) gate: RwLock<()>,
 }
 

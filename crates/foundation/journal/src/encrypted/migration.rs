@@ -10,7 +10,7 @@ use fjall::{Keyspace, UserKey};
 
 use super::database::Inner;
 
-/// Bounds of one step. Writers wait while it is written.
+/// The size limits of one batch of the encryption migration, which blocks writers.
 const STEP_ROWS_MAX: usize = 256;
 const STEP_BYTES_MAX: usize = 1 << 20;
 
@@ -52,7 +52,7 @@ impl OldValues {
             let mut after = Bound::Unbounded;
             loop {
                 let begun = Instant::now();
-                // At each step: encrypted values do not compress, so nobody knows beforehand how much the files will grow.
+                // Check the free space at each step: encrypted values do not compress, so the files' growth cannot be predicted.
                 db.check_space(folder, 1)?;
                 let Some(last) = self.step(&rows, after)? else {
                     break;
@@ -66,7 +66,7 @@ impl OldValues {
         Ok(mark.complete()?)
     }
 
-    /// Returns the last key of the step; none once the end is reached.
+    /// Encrypts one batch of rows. Returns its last key; none at the end of the keyspace.
     fn step(&self, rows: &Keyspace, after: Bound<UserKey>) -> fjall::Result<Option<UserKey>> {
         let row_cipher = &self.0.row_cipher;
         let mut old = Vec::new();

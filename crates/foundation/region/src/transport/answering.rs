@@ -29,7 +29,7 @@ impl Calls {
     }
 
     fn say(&self, call: u64, kind: Kind, what: &[u8]) {
-        // When the connection has ended, or the caller reads nothing, nobody waits for it.
+        // Errors are ignored: they mean that the connection has closed, or that the caller has stopped reading.
         let _ = self.outbox.put(call, kind, &[what]);
     }
 
@@ -99,7 +99,7 @@ impl Answering {
         match begin(&mut handling) {
             Ok(Poll::Ready(answer)) => self.calls.answer(call, answer),
             Ok(Poll::Pending) => {
-                // The task takes itself out of the list under the same lock, so after it was put in.
+                // Hold the lock while spawning, so that the task cannot unregister itself before it is registered.
                 let mut running = self.calls.running();
                 let waiting = tokio::spawn(wait(self.calls.clone(), call, handling));
                 running.insert(call, waiting.abort_handle());
@@ -136,7 +136,7 @@ async fn wait(calls: Arc<Calls>, call: u64, handling: Handling) {
     given_up.said = true;
 }
 
-/// Takes a call out of the list; says that there will be no answer when its handler panicked or was ended.
+/// A guard that unregisters a call. If the handler panicked or was aborted, it tells the client that no response will come.
 struct GivenUp<'a> {
     calls: &'a Calls,
     call: u64,

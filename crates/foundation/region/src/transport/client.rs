@@ -176,7 +176,7 @@ impl Caller {
             why,
         };
         let mut asked = Err(AskError::Ended);
-        // A connection may have ended unnoticed: then nothing was sent, and another one is tried.
+        // Try twice: if the cached connection had already closed, nothing was sent, and a retry is safe.
         for _ in 0..2 {
             let link = peer.link(connect).await.map_err(unreachable)?;
             asked = link.ask(method, question).await;
@@ -203,7 +203,7 @@ impl Caller {
     fn peer(&self, node: &NodeId, address: SocketAddr) -> Arc<Peer> {
         let version = self.directory.version();
         let mut peers = self.peers.lock().expect("no holder panics");
-        // After a change of the directory the other side has to prove itself again.
+        // Reconnect after the directory changes, so that the peer's certificate is checked against new revocations.
         let kept = peers
             .get(&address)
             .filter(|peer| peer.node == *node && peer.directory_version == version);
@@ -215,7 +215,7 @@ impl Caller {
         peer
     }
 
-    /// Boxed, or each crate that makes a call would compile TLS and the link again.
+    /// Connects to a node. The future is boxed, so that calling crates do not each compile the TLS code again.
     fn connect<'a>(
         &'a self,
         node: &'a NodeId,

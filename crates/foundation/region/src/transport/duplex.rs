@@ -49,7 +49,7 @@ pub(super) struct Outbox {
 }
 
 impl Outbox {
-    /// Puts a frame behind the others.
+    /// Queues a frame for sending.
     pub(super) fn put(&self, call: u64, kind: Kind, parts: &[&[u8]]) -> Result<(), NotSent> {
         let was_empty = {
             let mut waiting = self.waiting.lock().expect("no holder panics");
@@ -95,7 +95,7 @@ impl Outbox {
     }
 }
 
-/// The socket of a connection, made ready for frames: what TLS reads in small pieces comes out of one buffer.
+/// Sets a connection's socket options, and buffers its reads, since TLS reads in small pieces.
 pub(super) fn prepare(stream: TcpStream) -> io::Result<BufReader<TcpStream>> {
     stream.set_nodelay(true)?;
     SockRef::from(&stream).set_tcp_user_timeout(Some(UNCONFIRMED_MAX))?;

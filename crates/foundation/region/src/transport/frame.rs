@@ -12,7 +12,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use super::MESSAGE_BYTES_MAX;
 
-/// The call's number and the frame's kind.
+/// Bytes of a frame's header: the call id and the frame's kind.
 const HEAD_BYTES: usize = 9;
 /// Maximum frame length: the largest request, plus the header and a method name.
 const LENGTH_MAX: usize = HEAD_BYTES + 256 + MESSAGE_BYTES_MAX;
@@ -56,7 +56,7 @@ pub(super) struct Frame {
     pub(super) body: Bytes,
 }
 
-/// Bytes that are no frame: the connection is of no use any more.
+/// A framing error, after which the connection is unusable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(super) enum FrameError {
     #[error("a frame of {0} bytes")]
@@ -110,7 +110,7 @@ pub(super) fn take(incoming: &mut BytesMut) -> Result<Option<Frame>, FrameError>
     }))
 }
 
-/// A method's name as the parts of a request's frame.
+/// Encodes a method name for a request frame: its length byte, and its bytes.
 pub(super) fn method_head(method: &'static str) -> ([u8; 1], &'static [u8]) {
     let length = u8::try_from(method.len()).expect("method names are short");
     ([length], method.as_bytes())

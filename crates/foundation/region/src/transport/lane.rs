@@ -23,15 +23,16 @@ use super::MESSAGE_BYTES_MAX;
 use super::frame::{self, Frame, Kind};
 use super::server::{Requester, Router};
 
-/// A lane's messages fit into the socket's buffer, so a write that blocks means a peer that does not read.
+/// Write timeout of a low-latency connection. Its messages fit into the socket's buffer, so a blocked write means that the peer
+/// has stopped reading.
 const WRITE_TIMEOUT: Duration = Duration::from_millis(20);
-/// Ends the thread of a caller that vanished without closing its lane.
+/// Idle timeout that ends the server thread of a client that vanished without closing its connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
-/// A socket takes a timeout of zero for none at all.
+/// The smallest read timeout that is set, since a socket treats zero as no timeout.
 const READ_TIMEOUT_MIN: Duration = Duration::from_micros(1);
 const READ_BYTES: usize = 32 << 10;
 
-/// The calling side of a lane. It carries one call at a time, and all methods block.
+/// The client side of a lane: a dedicated, blocking RPC connection for low latency. It carries one call at a time.
 pub struct Lane {
     connection: Connection,
     call: u64,
@@ -107,7 +108,7 @@ pub(super) async fn serve(
         .name(String::from("lane"))
         .spawn(move || {
             let _entered = runtime.enter();
-            // Nobody listens once the server has ended.
+            // Sending fails only if the server has shut down.
             let _ = tell.send(answer_all(&mut connection, &router, &requester, &runtime));
         })?;
     ended.await.map_err(io::Error::other)?
@@ -140,7 +141,7 @@ struct Closing(Arc<Socket>);
 
 impl Drop for Closing {
     fn drop(&mut self) {
-        // It fails if the other side has closed already.
+        // The shutdown fails harmlessly if the peer has already closed.
         let _ = self.0.shutdown(Shutdown::Both);
     }
 }
@@ -212,7 +213,7 @@ impl Connection {
     }
 }
 
-/// A socket, after the bytes that the handshake has read beyond its end.
+/// A socket whose reads first return the bytes that the handshake had buffered.
 struct Wire {
     read_ahead: Cursor<Vec<u8>>,
     socket: Arc<Socket>,

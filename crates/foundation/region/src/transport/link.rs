@@ -85,7 +85,7 @@ impl Link {
         let call = self.next_call.fetch_add(1, Ordering::Relaxed);
         let (say, said) = oneshot::channel();
         self.waiting().insert(call, say);
-        // Entered before it is sent: the answer could not be handed over otherwise.
+        // Register the call before sending it, so that a fast response finds its waiter.
         let asking = Asking { link: self, call };
         let (length, method) = method_head(method);
         let put = self
@@ -128,7 +128,7 @@ struct Ending(Arc<Link>);
 
 impl Drop for Ending {
     fn drop(&mut self) {
-        // In this order: a call that is entered after the second step is not sent.
+        // Close the send queue before failing the waiters, so that a call registered afterwards fails to send instead of hanging.
         self.0.outbox.end();
         self.0.waiting().clear();
     }

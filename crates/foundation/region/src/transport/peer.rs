@@ -16,7 +16,7 @@ struct Failed {
 /// A node at an address.
 pub(super) struct Peer {
     pub(super) node: NodeId,
-    /// The directory by which the node proved itself.
+    /// The version of the directory against which the node's certificate was checked.
     pub(super) directory_version: u64,
     connected: RwLock<Option<Connected>>,
     connecting: tokio::sync::Mutex<Option<Failed>>,

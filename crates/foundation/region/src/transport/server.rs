@@ -290,7 +290,7 @@ async fn serve_sockets(door: &Door, answers: &Arc<Answers>) {
     }
 }
 
-/// After a connection that could not be accepted: out of descriptors, most likely; what is open may end and free some.
+/// Backs off after a failed accept. The usual cause is a lack of file descriptors, which closing connections will free.
 async fn pause(e: &io::Error) {
     tracing::warn!(error = %e, "cannot accept a connection");
     tokio::time::sleep(Duration::from_millis(50)).await;
@@ -306,7 +306,7 @@ async fn serve_connection(
     let handshake = async { tls.accept(duplex::prepare(stream)?).await };
     let stream = match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
         Ok(Ok(stream)) => stream,
-        // Also every caller that ends before its connection is made.
+        // Log at info level only: this also happens whenever a client exits during the handshake.
         Ok(Err(e)) => return tracing::info!(?peer, error = %e, "refused a connection"),
         Err(_) => return tracing::warn!(?peer, "a handshake took too long"),
     };
@@ -339,7 +339,8 @@ struct Answers {
 }
 
 impl Answers {
-    /// As `give`. A caller that is refused learns why on its ordinary connection.
+    /// Serves the calls of a blocking low-latency connection (a lane). A refused caller is just dropped, and learns why on its
+    /// ordinary connection.
     async fn give_on_lane(&self, connection: io::Result<Connection>, requester: Requester) {
         let certificate = requester.certificate.clone();
         if requester.neighbour.is_some() || !self.directory.accepts(&certificate) {

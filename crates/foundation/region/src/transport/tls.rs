@@ -12,7 +12,7 @@ use crate::identity::{Identity, IdentityError};
 /// The protocol's name and version (ALPN): a process of another version is refused in the handshake.
 const PROTOCOL: &[u8] = b"quorate/1";
 
-/// The same for a lane. Releases without lanes refuse it.
+/// The ALPN name of blocking low-latency connections (lanes). Releases without them refuse it.
 pub(super) const LANE_PROTOCOL: &[u8] = b"quorate-lane/1";
 
 fn tls_error(e: impl std::fmt::Display) -> IdentityError {

@@ -43,7 +43,7 @@ pub struct Refused {
 }
 
 impl Client<'_> {
-    /// The result of an action.
+    /// Calls an action of a Query API, and returns its result.
     pub async fn query(
         &self,
         (service, version): QueryApi,
@@ -71,13 +71,13 @@ impl Client<'_> {
         })
     }
 
-    /// The result of an operation of DynamoDB.
+    /// Calls a DynamoDB operation, and returns its result.
     pub async fn dynamodb(&self, operation: &str, body: Value) -> Result<Value, Refused> {
         self.json("dynamodb", "DynamoDB_20120810", operation, body)
             .await
     }
 
-    /// The result of an operation of CloudWatch.
+    /// Calls a CloudWatch operation, and returns its result.
     pub async fn cloudwatch(&self, operation: &str, body: Value) -> Result<Value, Refused> {
         self.json(
             "monitoring",

@@ -4,7 +4,7 @@ use quick_xml::Reader;
 use quick_xml::events::Event;
 use serde_json::{Map, Value};
 
-/// An element becomes its text, or an object with an array for each name of its children.
+/// Converts XML to a JSON tree. An element becomes its text, or an object with an array for each name of its children.
 ///
 /// # Errors
 /// If the text is no XML.
@@ -43,7 +43,7 @@ pub fn from_xml(xml: &str) -> Result<Value, quick_xml::Error> {
     }
 }
 
-/// All that lies at a path such as `Endpoint.Port`. Lists are passed through, with the element that wraps their items.
+/// Collects all values at a path such as `Endpoint.Port`. It descends into lists, and through the elements that wrap their items.
 pub fn at<'a>(tree: &'a Value, path: &str) -> Vec<&'a Value> {
     let step = |nodes: Vec<&'a Value>, name| {
         let below = nodes.into_iter().flat_map(|node| children(node, name));

@@ -12,7 +12,7 @@ use crate::protocol::Protocol;
 use crate::query_service::{IGNORED_HEADER, ignored};
 use crate::service::{Answer, Call, Service, Side};
 
-/// The parts in which the small services differ.
+/// The service-specific parts of a small AWS API: its protocol, operations, error codes and handlers.
 pub trait Api: Sized + Send + Sync {
     /// The service name in the credential scope.
     const SIGNING_NAME: &'static str;
@@ -32,7 +32,8 @@ pub trait Api: Sized + Send + Sync {
         Self::FORMAT.decode(call)
     }
 
-    /// The side that answers where the service is forwarded. Operations that are not offered always go to the other one.
+    /// Chooses whether Quorate or the forwarded endpoint answers this call. Operations that Quorate does not offer are always
+    /// forwarded.
     fn route(&self, _parsed: &Parsed<'_, Self>) -> Side {
         Side::Here
     }
@@ -125,7 +126,7 @@ impl<A: Api> Service for A {
         match Parsed::read(call) {
             Ok(parsed) => self.route(&parsed),
             Err(Refusal::NotOffered(_)) => Side::There,
-            // The call gets this error.
+            // Keep a malformed call here, so that its client gets our parse error.
             Err(_) => Side::Here,
         }
     }

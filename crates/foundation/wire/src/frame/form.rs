@@ -4,7 +4,8 @@ use serde_json::{Map, Value, json};
 
 use super::{Refusal, require};
 
-/// The deepest field is CloudWatch's `EntityMetricData.member.1.MetricData.member.1.Dimensions.member.1.Name`.
+/// Maximum nesting of a Query parameter's name. The deepest field is CloudWatch's
+/// `EntityMetricData.member.1.MetricData.member.1.Dimensions.member.1.Name`.
 const DEPTH_MAX: usize = 10;
 
 /// Nests Query parameters into the object that a JSON client would have sent.

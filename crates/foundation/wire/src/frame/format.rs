@@ -34,7 +34,7 @@ pub enum Format {
 pub enum Output {
     /// A result for JSON and CBOR. Null fields are left out.
     Json(Value),
-    /// For Query.
+    /// A result for the Query protocol, as XML elements.
     Xml(Vec<Element>),
 }
 

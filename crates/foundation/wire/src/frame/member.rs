@@ -16,7 +16,7 @@ pub trait Input: Sized + Send + Sync {
     /// Unsupported parameters that fail a call which sets them, each with the reason.
     const REFUSED: &'static [(&'static str, &'static str)];
 
-    /// Takes the parameters that have a field.
+    /// Builds the typed input from the request parameters for which it has fields.
     fn take(given: &mut Given) -> Result<Self, Refusal>;
 }
 
@@ -37,7 +37,8 @@ impl Given {
         }
     }
 
-    /// A parameter of another operation stays absent, so that no handler acts on one that was not authorized.
+    /// Extracts one typed request parameter. One that the operation does not define counts as absent, so that no handler acts on
+    /// a parameter that was not authorized.
     pub fn take<T: DeserializeOwned>(&mut self, name: &'static str) -> Result<Member<T>, Refusal> {
         let Some(given) = self
             .signature
@@ -120,7 +121,7 @@ impl<T> Member<T> {
         self.get().cloned()
     }
 
-    /// Its value, which must be there.
+    /// The parameter's value, or an error if it is missing.
     pub fn required(&self) -> Result<&T, Refusal> {
         self.get().ok_or(Refusal::Missing(self.name))
     }
@@ -133,7 +134,7 @@ impl<T> Member<T> {
         self.get().map(|value| (self.name, json!(value)))
     }
 
-    /// Its value as a narrower type. The error may quote it.
+    /// Parses the parameter into a more specific type. The error message may quote the value.
     pub fn parse<U: DeserializeOwned>(&self) -> Result<Option<U>, Refusal>
     where
         T: Serialize,
@@ -162,7 +163,7 @@ impl Member<String> {
         self.text().filter(|text| !text.is_empty())
     }
 
-    /// A text that must be there, and not empty.
+    /// The parameter's text, or an error if it is missing or empty.
     pub fn required_text(&self) -> Result<&str, Refusal> {
         self.non_empty().ok_or(Refusal::Missing(self.name))
     }
@@ -172,7 +173,7 @@ impl Member<String> {
         self.non_empty().is_none_or(|asked| asked == value)
     }
 
-    /// Refuses every value but one.
+    /// Rejects the request if this parameter has any value other than `offered`.
     pub fn only(&self, offered: &str) -> Result<(), Refusal> {
         let other = self.non_empty().filter(|asked| *asked != offered);
         other.map_or(Ok(()), |asked| {
@@ -182,14 +183,14 @@ impl Member<String> {
 }
 
 impl Member<bool> {
-    /// False where it is absent.
+    /// Whether this Boolean parameter is present and true.
     pub fn is_true(&self) -> bool {
         self.get() == Some(&true)
     }
 }
 
 impl Member<i64> {
-    /// A number within bounds.
+    /// The parameter's number, or an error if it is outside `range`.
     pub fn within(&self, range: RangeInclusive<u64>) -> Result<Option<u64>, Refusal> {
         let outside = || {
             Refusal::Invalid(format!(
@@ -210,7 +211,7 @@ impl Member<i64> {
 }
 
 impl<T> Member<Vec<T>> {
-    /// Empty where it is absent.
+    /// The items of a list parameter; empty if it is absent.
     pub fn items(&self) -> &[T] {
         self.get().map_or(&[], Vec::as_slice)
     }

@@ -9,7 +9,7 @@ pub struct Pager {
 }
 
 impl Pager {
-    /// At most `size` items, after those that led to the token.
+    /// Describes a page of at most `size` items, which starts after the position in the pagination token.
     pub fn new(size: u64, token: &Member<String>) -> Result<Pager, Refusal> {
         let after = token.non_empty().map(hex::decode).transpose();
         Ok(Pager {
@@ -36,7 +36,7 @@ impl Pager {
     }
 }
 
-/// Keys for items that have none, and are in order already.
+/// Gives already sorted items their positions as pagination keys.
 pub fn by_position<T>(items: impl IntoIterator<Item = T>) -> impl Iterator<Item = (String, T)> {
     items
         .into_iter()

@@ -19,7 +19,7 @@ pub enum Refusal {
     /// A required parameter is absent.
     #[error("The request must contain the parameter {0}")]
     Missing(&'static str),
-    /// The message does not quote the value, which may be a secret.
+    /// A parameter has the wrong type. The message does not quote its value, which may be a secret.
     #[error("{0} is not of its type.")]
     WrongType(&'static str),
     /// The service gave out no such token for a next page.

@@ -9,7 +9,7 @@ pub type Others = BTreeMap<String, Vec<String>>;
 pub trait Field {
     /// The value.
     fn texts(&self) -> Vec<String>;
-    /// Takes a value that the parameter's row has checked.
+    /// Stores a value that has already been validated against the parameter's definition.
     fn set(&mut self, texts: &[String]);
 }
 

@@ -9,11 +9,11 @@ use crate::query::Params;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fate {
-    /// It does what it does at AWS.
+    /// The parameter has the same effect as at AWS.
     ActedOn,
-    /// It is stored, and shown where AWS shows it. It has no effect.
+    /// The parameter is stored, and returned where AWS returns it, but has no effect.
     Recorded,
-    /// A request that asks for something with it fails.
+    /// A request that sets the parameter to a meaningful value fails.
     Refused,
 }
 
@@ -23,9 +23,9 @@ type Check = fn(&str) -> Result<(), String>;
 /// The type of a parameter, with its bounds.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Kind {
-    /// The action's handler reads it.
+    /// The action's handler parses the parameter itself.
     Handled,
-    /// No value changes the result.
+    /// The parameter is accepted, and none of its values changes the result.
     Moot,
     Flag,
     Number(i64, i64),
@@ -43,18 +43,18 @@ pub struct Row {
     pub(super) name: &'static str,
     /// The other parameters that share the row.
     pub(super) further_names: &'static [&'static str],
-    /// The letters of the actions that take it; `*` for all of its table.
+    /// The actions that accept the parameter, by their one-letter codes; `*` for all actions of its table.
     actions: &'static str,
     pub(super) fate: Fate,
     pub(super) kind: Kind,
     pub(super) default: Option<&'static str>,
     pub(super) is_inherited: bool,
     pub(super) is_pending: bool,
-    /// Its name in answers.
+    /// The parameter's field name in responses, if they include it.
     pub(super) shown: Option<&'static str>,
-    /// AWS's words for it in errors.
+    /// The phrase by which AWS's error messages refer to the parameter.
     called: Option<&'static str>,
-    /// The only values that pass, besides those that ask for nothing; and what to do instead of another one.
+    /// If the parameter is restricted: the values accepted besides `false`, `0` and empty, and the advice given for any other.
     pub(super) refusal: Option<(&'static [&'static str], &'static str)>,
 }
 
@@ -131,19 +131,19 @@ pub const fn only(
     }
 }
 
-/// A plain parameter that is true or false; false by default.
+/// Defines a Boolean request parameter, false by default.
 #[must_use]
 pub const fn flag(name: &'static str, actions: &'static str) -> Row {
     row(name, actions, Kind::Flag).or("false")
 }
 
-/// A plain parameter that is a whole number within bounds.
+/// Defines an integer request parameter with bounds.
 #[must_use]
 pub const fn number(name: &'static str, actions: &'static str, min: i64, max: i64) -> Row {
     row(name, actions, Kind::Number(min, max))
 }
 
-/// A plain parameter that is one of these words.
+/// Defines a request parameter that takes one of these values.
 #[must_use]
 pub const fn words(
     name: &'static str,
@@ -153,25 +153,26 @@ pub const fn words(
     row(name, actions, Kind::Words(words))
 }
 
-/// A plain parameter that is any text.
+/// Defines a request parameter that takes any string.
 #[must_use]
 pub const fn text(name: &'static str, actions: &'static str) -> Row {
     checked(name, actions, |_| Ok(()))
 }
 
-/// A plain parameter that is a text with a rule of its own.
+/// Defines a string request parameter with its own validation function.
 #[must_use]
 pub const fn checked(name: &'static str, actions: &'static str, check: Check) -> Row {
     row(name, actions, Kind::Text(check))
 }
 
-/// A plain parameter that is a list of texts. Answers have a shape of their own for each list, so the table does not show it.
+/// Defines a request parameter that is a list of strings. It is not added to responses automatically, since each list has its own
+/// shape there.
 #[must_use]
 pub const fn list(name: &'static str, actions: &'static str, item: &'static str) -> Row {
     row(name, actions, Kind::List(item)).hidden()
 }
 
-/// A plain parameter of any type that is recorded, and that no answer shows.
+/// Defines a request parameter of any type that is stored, but never returned.
 #[must_use]
 pub const fn any(name: &'static str, actions: &'static str) -> Row {
     row(name, actions, Kind::Any).recorded()
@@ -192,7 +193,7 @@ impl Row {
         }
     }
 
-    /// With this default.
+    /// Sets the parameter's default value.
     #[must_use]
     pub const fn or(self, default: &'static str) -> Row {
         Row {
@@ -201,7 +202,7 @@ impl Row {
         }
     }
 
-    /// A restore or a replica gets its source's value, not the default.
+    /// Makes restores and replicas inherit the parameter from their source, instead of getting the default.
     #[must_use]
     pub const fn inherited(self) -> Row {
         Row {
@@ -210,7 +211,7 @@ impl Row {
         }
     }
 
-    /// A change is pending until the controller has carried it out.
+    /// Makes changes of the parameter pending until the controller has applied them.
     #[must_use]
     pub const fn pending(self) -> Row {
         Row {
@@ -219,13 +220,13 @@ impl Row {
         }
     }
 
-    /// Answers show it.
+    /// Includes the parameter in responses.
     #[must_use]
     pub const fn shown(self) -> Row {
         self.shown_as(self.name)
     }
 
-    /// Answers show it under another name.
+    /// Includes the parameter in responses, under another name.
     #[must_use]
     pub const fn shown_as(self, name: &'static str) -> Row {
         Row {
@@ -234,7 +235,7 @@ impl Row {
         }
     }
 
-    /// The table does not show it.
+    /// Leaves the parameter out of the generated response fields.
     #[must_use]
     pub const fn hidden(self) -> Row {
         Row {
@@ -243,7 +244,7 @@ impl Row {
         }
     }
 
-    /// Errors call it by AWS's words.
+    /// Sets the phrase by which error messages refer to the parameter, to match AWS's.
     #[must_use]
     pub const fn called(self, words: &'static str) -> Row {
         Row {
@@ -273,7 +274,7 @@ impl Row {
         self.default.iter().map(|text| (*text).to_owned()).collect()
     }
 
-    /// The checked value of a plain parameter; none if the request does not have it.
+    /// Parses and validates this parameter from a request; none if it is absent.
     pub(super) fn parse(&self, params: &Params<'_>) -> Result<Option<Vec<String>>, InputError> {
         let name = self.name;
         let invalid = |value: &str, rule: String| {

@@ -37,7 +37,7 @@ pub struct Listed {
     pub remedy: Option<&'static str>,
 }
 
-/// A parameter with the row that holds for it, and the letters of the actions for which that row does.
+/// A parameter's name, its definition, and the one-letter codes of the actions to which that definition applies.
 type Entry = (&'static str, &'static Row, String);
 
 /// The parameters of all actions on one kind of resource.
@@ -72,7 +72,7 @@ impl Table {
         self.actions.iter().any(|(_, name)| *name == action)
     }
 
-    /// Refuses what is not offered. An action of another table passes.
+    /// Rejects a request that sets unsupported parameters or values. Actions that belong to other tables are not checked.
     ///
     /// # Errors
     /// [`InputError::Refused`].
@@ -127,7 +127,8 @@ impl Table {
 
     fn reset(&self, record: &mut dyn Holder, is_reset: impl Fn(&Row) -> bool) {
         for (name, row, _) in self.entries() {
-            // A parameter among a record's others is not stored while it has its default.
+            // Write only values that differ from the default, so that defaults are not stored in the record's map of extra
+            // parameters.
             if row.is_plain() && is_reset(row) && Self::value(row, record) != row.default_texts() {
                 record.set_member(name, &row.default_texts());
             }
@@ -177,7 +178,7 @@ impl Table {
         Ok(asked)
     }
 
-    /// The fields of a description that the rows give.
+    /// The XML fields of a resource's description that this table's parameters generate.
     pub fn fields(&self, record: &dyn Holder) -> impl Iterator<Item = Element> {
         self.entries().iter().filter_map(move |(_, row, _)| {
             let shown = row.shown?;
@@ -197,7 +198,7 @@ impl Table {
         })
     }
 
-    /// The recorded parameters to which a resource's owner has given other values than their defaults.
+    /// The parameters that a user has changed from their defaults, but that Quorate only stores.
     #[must_use]
     pub fn without_effect(&self, record: &dyn Holder) -> BTreeSet<&'static str> {
         let is_set = |name: &str, row: &Row| {

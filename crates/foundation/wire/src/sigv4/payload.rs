@@ -13,9 +13,9 @@ use crate::sigv4::signing_key::hmac;
 
 /// The header that says how a body is signed.
 pub const CONTENT_SHA256: &str = "x-amz-content-sha256";
-/// Its value for a body that is not.
+/// The value of `x-amz-content-sha256` for an unsigned body.
 pub const UNSIGNED_PAYLOAD: &str = "UNSIGNED-PAYLOAD";
-/// SDKs send 64 to 128 KiB.
+/// Maximum size of a signed chunk. SDKs send 64 to 128 KiB.
 const CHUNK_BYTES_MAX: usize = 16 << 20;
 const LINE_BYTES_MAX: usize = 128;
 
@@ -24,7 +24,7 @@ pub struct Payload(Signed);
 
 enum Signed {
     Not,
-    /// The last piece is held back until the hash is known.
+    /// A body signed by one hash. Its last piece is held back until that hash is verified.
     Whole {
         claimed: Vec<u8>,
         hash: Sha256,
@@ -39,7 +39,7 @@ struct Chunks {
     has_ended: bool,
 }
 
-/// Each chunk's signature covers the one before.
+/// The state for verifying a chunked upload, in which each chunk's signature covers the previous signature.
 pub(crate) struct ChunkSignatures {
     pub(crate) key: [u8; 32],
     pub(crate) prefix: String,

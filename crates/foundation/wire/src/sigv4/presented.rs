@@ -42,7 +42,7 @@ impl Scope {
         })
     }
 
-    /// Whether it is S3's, whose signatures cover the path as it came, and only a claim about the body.
+    /// Whether this scope is for S3, whose signatures cover the unnormalized path, and a claimed hash instead of the body.
     #[must_use]
     pub fn is_object_storage(&self) -> bool {
         self.service == "s3"

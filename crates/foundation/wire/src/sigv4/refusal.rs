@@ -128,7 +128,7 @@ pub(crate) fn does_not_match(message: impl Into<String>) -> FrontDoorError {
     )
 }
 
-/// Signed too long ago.
+/// The error for a signature that is too old.
 pub(crate) fn expired(signed: RequestTime, now: RequestTime) -> FrontDoorError {
     does_not_match(format!(
         "Signature expired: {} is now earlier than {} ({} - {} min.)",
@@ -139,7 +139,7 @@ pub(crate) fn expired(signed: RequestTime, now: RequestTime) -> FrontDoorError {
     ))
 }
 
-/// Signed in the future.
+/// The error for a signature dated in the future.
 pub(crate) fn not_yet_current(signed: RequestTime, now: RequestTime) -> FrontDoorError {
     does_not_match(format!(
         "Signature not yet current: {} is still later than {} ({} + {} min.)",

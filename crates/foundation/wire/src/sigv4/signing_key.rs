@@ -58,7 +58,7 @@ impl SigningKeys {
         }
         key = hmac(&key, b"aws4_request");
         if kept.len() >= KEYS_MAX {
-            // Scopes name the day, so most of what is thrown away would not be asked for again.
+            // Clearing the whole cache is cheap: signing keys are valid for one day, so most entries are obsolete.
             kept.clear();
         }
         kept.insert(id, (secret.clone(), key));

@@ -11,7 +11,7 @@ use super::{RequestTime, Secret, SignedRequest, Verifier};
 use crate::access::Need;
 use crate::query::Form;
 
-/// How long a token holds, whatever it says itself.
+/// Maximum validity of a login token, whatever expiry it claims.
 const SECONDS_MAX: i64 = 15 * 60;
 const ACTION: &str = "connect";
 
@@ -43,7 +43,7 @@ pub struct Expected<'a> {
     pub user: &'a str,
     /// The resource's region.
     pub region: &'a RegionName,
-    /// The names of the resource, one of which it must have.
+    /// The resource's valid names. The token must be issued for one of them.
     pub authorities: &'a [String],
 }
 
@@ -53,19 +53,19 @@ pub enum Refusal {
     /// The text is not a token.
     #[error("The password is not an authentication token.")]
     NoToken,
-    /// It names another user.
+    /// The token is for another user.
     #[error("The token is for another user.")]
     User,
-    /// It names another resource.
+    /// The token is for another resource.
     #[error("The token is for another host or port than the endpoint's.")]
     Endpoint,
-    /// Its signature's scope differs.
+    /// The token is signed for another region or service.
     #[error("The token is for another region or service.")]
     Scope,
-    /// It is too old.
+    /// The token has expired.
     #[error("The token has expired.")]
     Expired,
-    /// With AWS's code.
+    /// The token's signature is invalid. Holds AWS's error code.
     #[error("The token's signature is invalid: {0}.")]
     Signature(&'static str),
 }

@@ -72,7 +72,7 @@ impl Verifier {
             let computed = self.compute(&request, &presented, &body_hash, &secret);
             computed.map(|own| bool::from(own.as_bytes().ct_eq(presented.signature.as_bytes())))
         };
-        // The port of a presigned token tells databases apart.
+        // Presigned requests must sign the host with its port, because in a login token the port identifies the database.
         let other_form =
             || without_port(request.headers).filter(|_| presented.presigned_seconds.is_none());
         if !is_signed(request.headers)? && !other_form().as_ref().map_or(Ok(false), is_signed)? {
@@ -184,7 +184,8 @@ fn claimed_hash(request: &SignedRequest<'_>, scope: &Scope) -> Option<String> {
     })
 }
 
-/// Some clients sign the host without its port. That works at AWS, whose port is the default one.
+/// Returns the headers with the port removed from `Host`, because some clients sign it that way. That works at AWS, whose port is
+/// the default one.
 fn without_port(headers: &HeaderMap) -> Option<HeaderMap> {
     let (host, port) = headers.get(HOST)?.to_str().ok()?.rsplit_once(':')?;
     port.parse::<u16>().ok()?;
@@ -209,7 +210,7 @@ fn check_time(presented: &Presented, now: RequestTime) -> Result<(), FrontDoorEr
 /// Adding one in transit has no effect on the call.
 const UNSIGNED_TAKEN: [&str; 1] = ["x-amz-user-agent"];
 
-/// Headers that AWS gives a meaning must be covered: `x-amz-target` alone says what to do.
+/// Rejects `x-amz-*` headers that the signature does not cover. `x-amz-target` alone selects the operation.
 fn check_unsigned_headers(
     presented: &Presented,
     headers: &HeaderMap,

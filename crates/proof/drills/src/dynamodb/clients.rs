@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use crate::dynamodb::DynamoDbDrill;
 use crate::dynamodb::table::{DrillTable, Freshness, Reply};
 
-/// Keys that all clients share: few, so that they meet.
+/// The number of keys that all clients share. It is small, to provoke contention.
 const KEYS: u64 = 4;
 /// Pause of a client between two operations.
 const PAUSE: Duration = Duration::from_millis(3);
@@ -157,7 +157,8 @@ impl Client {
         write_down(&mut history);
     }
 
-    /// An operation that has a place in the order of its key. Values are put in here, so that each is written once.
+    /// Runs and records an operation for the linearizability check. It chooses the value, so that each value is written only
+    /// once.
     async fn operate(&mut self, key: String, action: Action) {
         let value = self.next().0;
         let start_us = micros(self.begun);
@@ -221,7 +222,7 @@ impl Client {
         let end_us = micros(self.begun);
         let (outcome, error) = match reply {
             Reply::Done => (Outcome::Acknowledged, None),
-            // Nobody else writes this key: the condition failed because of this very write, tried again on its way.
+            // Nobody else writes this key, so the condition failed on a retry of this same write. Its outcome is unknown.
             Reply::Found(_) => (Outcome::Unknown, Some(String::from("appended twice"))),
             Reply::Failed(e) => (Outcome::Failed, Some(e)),
             Reply::Unknown(e) => (Outcome::Unknown, Some(e)),

@@ -65,9 +65,9 @@ pub struct DynamoDbVerdict {
     pub errors: BTreeMap<String, u64>,
     /// The drill's events, in order.
     pub timeline: Vec<(u64, String)>,
-    /// The order of operations on keys, in full.
+    /// The detailed result of the linearizability check.
     pub order: LinearizabilityVerdict,
-    /// The ledger's count, in full.
+    /// The detailed result of the check for lost and duplicated writes.
     pub ledger: LedgerVerdict,
 }
 
@@ -189,7 +189,7 @@ fn as_history(reads: impl Iterator<Item = (u64, u64, bool)>) -> History {
     }
 }
 
-/// Reads of a value after which another one had been written, and acknowledged, before the read was begun.
+/// Counts stale reads: those whose value an acknowledged write had replaced before the read began.
 fn stale(operations: &[Operation], reads: &[EventualRead]) -> u64 {
     let mut ends: HashMap<u64, u64> = HashMap::new();
     let mut acknowledged: HashMap<&str, Vec<(u64, u64)>> = HashMap::new();
@@ -206,7 +206,7 @@ fn stale(operations: &[Operation], reads: &[EventualRead]) -> u64 {
     }
     let is_stale = |read: &&EventualRead| {
         let Ok(found) = &read.found else { return false };
-        // Of a write of unknown outcome it is not known when it was done.
+        // A value from a write of unknown outcome has no known completion time, so reading it never counts as stale.
         let written = match found {
             Some(value) => ends.get(value).copied(),
             None => Some(0),

@@ -17,11 +17,11 @@ pub enum Freshness {
 /// The outcome of an API call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
-    /// It was written.
+    /// The write succeeded.
     Done,
     /// The current value: the answer to a read, or to a conditional write whose condition does not hold.
     Found(Option<u64>),
-    /// Surely not done.
+    /// The call definitely had no effect.
     Failed(String),
     /// A 500, or no answer in time: a write may have been done.
     Unknown(String),

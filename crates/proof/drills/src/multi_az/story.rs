@@ -30,7 +30,7 @@ impl<'a> Story<'a> {
         self.lines.push((at_us / 1_000, text.to_owned()));
     }
 
-    /// Notes what is different from the state noted before.
+    /// Adds the instance's state changes since the last call to the timeline.
     pub(crate) fn note_state(&mut self, workload: &Workload, state: &InstanceState) {
         if self.last.as_ref() == Some(state) {
             return;

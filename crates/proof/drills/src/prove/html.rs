@@ -32,7 +32,7 @@ const METHOD: &str = "Clients wrote through the endpoints before, during and aft
     and the lag lasts until a read finds it.";
 
 impl Proof {
-    /// The page.
+    /// Renders the proof's results as a self-contained HTML page.
     #[must_use]
     pub fn html(&self) -> String {
         let heading = |text| format!("<th scope=\"col\">{}</th>", escaped(text));

@@ -18,7 +18,7 @@ use super::promise::{Loses, Promise};
 use super::verify::{Observed, ProbeTimes};
 use crate::workload::{Ledger, Readable, Reader, Recorder, Workload, WorkloadConfig};
 
-/// The load is light, because all services share one machine with their clients.
+/// Writers for each part. The load is light, because all services share one machine with their clients.
 const WRITERS: u32 = 2;
 const WRITE_EVERY: Duration = Duration::from_millis(25);
 const SAMPLE_EVERY: Duration = Duration::from_millis(25);
@@ -38,7 +38,7 @@ pub struct Part {
 }
 
 impl Part {
-    /// `name` stands in sentences, as in "shard 2". The ledger must be empty.
+    /// Creates a part to probe. `name` appears in messages, as in "shard 2". The ledger must be empty.
     pub fn new(name: &str, ledger: impl Ledger + Readable + 'static, promise: Promise) -> Part {
         let ledger = Arc::new(ledger);
         Part {
@@ -64,7 +64,7 @@ impl Part {
     }
 }
 
-/// A part with its clients at work. Dropping it ends them.
+/// The writers and readers that run against one database, shard or node. Dropping it stops them.
 pub(super) struct Probe {
     part: Part,
     pub(super) workload: Workload,
@@ -89,7 +89,7 @@ impl Probe {
             recorder: workload.recorder(),
             readings: readings.clone(),
         };
-        // The samples of one trial bound the queue.
+        // The channel needs no bound: it holds at most the samples of one trial.
         let (missed, to_chase) = mpsc::unbounded_channel();
         let mut readers = JoinSet::new();
         readers.spawn(client().sample(missed));
@@ -141,7 +141,7 @@ fn locked(readings: &Mutex<Readings>) -> MutexGuard<'_, Readings> {
 struct Missed {
     id: WriteId,
     acknowledged_us: u64,
-    /// Its place among the sightings.
+    /// The index of this write in the list of read samples.
     sighting: usize,
 }
 
@@ -153,7 +153,8 @@ struct ReadClient {
 }
 
 impl ReadClient {
-    /// Asks for a write as soon as it is acknowledged. While none is, asks for the last one, to show that reads go on.
+    /// Reads each sampled write right after its acknowledgement. Without new writes it rereads the last one, to show that reads
+    /// still work.
     async fn sample(mut self, missed: mpsc::UnboundedSender<Missed>) {
         let mut latest = self.recorder.latest();
         loop {
@@ -180,7 +181,8 @@ impl ReadClient {
         }
     }
 
-    /// Asks for the missed writes in turn, until each is there. A lost write never is, and must not hold up the others.
+    /// Polls the writes that a read missed, round robin, until each is visible. A lost write never appears, and must not block
+    /// the others.
     async fn chase(mut self, mut missed: mpsc::UnboundedReceiver<Missed>) {
         let mut awaited = VecDeque::new();
         loop {
@@ -219,7 +221,7 @@ impl ReadClient {
             }
             Err(error) => {
                 tracing::debug!(%id, "a read got no answer: {error:#}");
-                // A reader that stops waiting was not refused.
+                // The client's own timeout does not count as a failed read.
                 locked(&self.readings).failed += usize::from(!error.is::<Elapsed>());
                 None
             }

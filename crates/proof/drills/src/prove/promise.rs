@@ -3,20 +3,20 @@
 /// Which acknowledged writes may be gone after the fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Loses {
-    /// None.
+    /// No acknowledged write may be lost.
     Nothing,
-    /// Those from before the fault: the part has no second copy.
+    /// Writes from before the fault may be lost, since there is no replica.
     WhatItHeld,
-    /// Any: the service acknowledges before it replicates.
+    /// Any write may be lost: the service acknowledges before it replicates.
     Anything,
 }
 
-/// Write availability while the fault lasts. They always resume when it ends.
+/// Write availability while the fault lasts. Writes always resume when it ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Writes {
-    /// They are acknowledged again although the fault lasts.
+    /// Writes are acknowledged again while the fault still lasts.
     GoOn,
-    /// None is acknowledged, because too few copies are left. Reads are answered.
+    /// No write is acknowledged, because too few copies are left. Reads are answered.
     Wait,
     /// Nothing is promised: the part is down.
     Stop,
@@ -53,7 +53,7 @@ impl Promise {
         fresh_reads: false,
         ..Promise::STRONG
     };
-    /// A node of a cache without copies, when the fault hits it.
+    /// The guarantees of an unreplicated cache node that the fault hits: it comes back empty.
     pub const EMPTIED: Promise = Promise {
         loses: Loses::WhatItHeld,
         fresh_reads: true,

@@ -136,7 +136,7 @@ impl RowReport {
     }
 }
 
-/// A time for people.
+/// Formats a duration for people to read.
 pub(super) fn span(us: u64) -> String {
     match us {
         0 => String::from("0"),
@@ -151,9 +151,9 @@ pub(super) fn span(us: u64) -> String {
 pub struct Proof {
     /// The program, the machine and the day, as a sentence.
     pub setting: String,
-    /// Broken if a row is; else not run if a row is.
+    /// The overall verdict: broken if any row is broken, otherwise not run if any row was not run.
     pub verdict: RowVerdict,
-    /// In the table's order.
+    /// The rows' results, in display order.
     pub rows: Vec<RowReport>,
 }
 

@@ -10,29 +10,29 @@ use super::promise::{Loses, Promise, Writes};
 pub enum Row {
     /// A Multi-AZ instance, read through its endpoint.
     MultiAz,
-    /// The same instance, read through a read replica.
+    /// The Multi-AZ instance, read through a read replica.
     ReadReplica,
-    /// The same instance behind a DB proxy, in a failover on request.
+    /// The Multi-AZ instance behind a DB proxy, during a planned failover.
     Proxy,
     /// An instance behind a DB proxy, in the switchover of a blue/green deployment.
     BlueGreen,
     /// An Aurora cluster, read through its writer.
     Aurora,
-    /// The same cluster with three of its six copies.
+    /// The Aurora cluster with only three of its volume's six copies left.
     AuroraThreeCopies,
-    /// The same cluster, read through its reader endpoint.
+    /// The Aurora cluster, read through its reader endpoint.
     AuroraReader,
     /// A global cluster in two regions, in a switchover.
     GlobalDatabase,
     /// A table, read with `ConsistentRead`.
     DynamoDbStrong,
-    /// The same table, read without it.
+    /// The DynamoDB table, with eventually consistent reads.
     DynamoDbEventual,
     /// A global table, written in each region and read in the other.
     GlobalTable,
     /// A Redis group whose writers wait for a replica.
     RedisGroup,
-    /// The same group without `WAIT`, read through its reader endpoint.
+    /// The Redis group without `WAIT`, read through its reader endpoint.
     RedisNoWait,
     /// A Redis group with cluster mode.
     RedisCluster,

@@ -18,7 +18,7 @@ use super::verify::{ProbeTimes, verify};
 
 /// A service that acknowledges nothing for this long has broken its promise.
 const WRITES_WITHIN: Duration = Duration::from_secs(60);
-/// Writes must be seen to wait for longer than a failover takes.
+/// The minimum time for observing that writes block. It is longer than a failover takes.
 const WAIT_FOR_MIN: Duration = Duration::from_secs(5);
 
 /// Rows whose clients are at work.
@@ -52,7 +52,8 @@ impl Trial {
         self.rows.retain(|(other, _)| *other != row);
     }
 
-    /// `strike` injects the fault. `mend` brings back what writes need. `recover` waits until every copy is back.
+    /// Runs the trial. `strike` injects the fault, `mend` restores enough for writes to resume, and `recover` waits until every
+    /// copy is back.
     ///
     /// # Errors
     /// When the fault cannot be injected or mended. A failed recovery is a broken promise.

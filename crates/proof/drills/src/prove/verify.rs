@@ -98,7 +98,7 @@ impl Observed {
         acknowledged.filter(|id| !present.contains(id)).count() as u64
     }
 
-    /// A read that misses a lost write is not stale: the loss is counted instead.
+    /// The read samples of the writes that survived. A read that misses a lost write counts as a loss, not as stale.
     fn of_kept_writes(&self) -> Vec<Sighting> {
         let present = self.present();
         let counts = |seen: &Sighting| seen.lag_us.is_none() || present.contains(&seen.id);
@@ -143,7 +143,7 @@ impl Observed {
     fn of_reads(&self) -> Option<String> {
         let fault_times = self.fault_times;
         let stale = check_freshness(&self.of_kept_writes()).stale;
-        // In the first half a reader may not have noticed the fault yet.
+        // Count only reads from the fault's second half: earlier ones may succeed before the fault is noticed.
         let halfway_us = fault_times.down_us.midpoint(fault_times.mend_us);
         if self.promise.fresh_reads && stale > 0 {
             Some(format!("{stale} reads missed an acknowledged write"))
@@ -184,7 +184,7 @@ impl Observed {
             .then(|| format!("{writes} writes and {reads} reads failed"))
     }
 
-    /// Explains a time without writes that the trial chose, and not the service, or a promise that has no column.
+    /// A footnote for a row: it explains a write outage whose length the trial chose, or a guarantee that has no column.
     fn note(&self, parts: &[Observed]) -> Option<String> {
         let ProbeTimes {
             down_us, mend_us, ..

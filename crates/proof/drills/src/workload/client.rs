@@ -40,7 +40,7 @@ impl WriteEnd {
         }
     }
 
-    /// The end of a write whose part before the commit went wrong, or took too long; none where the commit is due.
+    /// The outcome of a write that failed or timed out before its commit. None if it is ready to commit.
     pub(crate) fn before_commit(
         inserted: Result<anyhow::Result<()>, tokio::time::error::Elapsed>,
     ) -> Option<WriteEnd> {
@@ -53,7 +53,7 @@ impl WriteEnd {
         }
     }
 
-    /// The end of a write that has no commit of its own: after any error it may be there.
+    /// The outcome of a write without a separate commit. After any error it is unknown.
     pub(crate) fn of_one_step(written: anyhow::Result<()>) -> WriteEnd {
         match written {
             Ok(()) => WriteEnd::acknowledged(),

@@ -33,7 +33,7 @@ pub struct LiveResources {
     region: LiveRegion,
     layout: Layout,
     table: Arc<LiveTable>,
-    /// Beside it are a cluster of its name with `-c`, and a cache with `-r`.
+    /// The drill's DB instance. Its cluster and its cache have the same name, with `-c` and `-r` appended.
     instance: DrillInstance,
 }
 
@@ -52,7 +52,7 @@ impl LiveResources {
         })
     }
 
-    /// Makes a cache beside them, and a cluster of two where the host can, and waits until all are available.
+    /// Adds a cache, and a two-member Aurora cluster if the host supports it. Waits until all resources are available.
     pub async fn make(&self) -> anyhow::Result<Vec<Arc<dyn CalmResource>>> {
         let cluster = self.region.create_cluster(&self.cluster(), 2).await;
         let cache = self.make_cache().await?;

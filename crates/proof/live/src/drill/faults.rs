@@ -11,7 +11,7 @@ use quorate_installation::layout::Layout;
 
 /// Does faults to the zones of the `up` that runs on a data folder.
 pub struct ZoneFaults {
-    /// That data folder.
+    /// The data folder of the running `quorate up`.
     pub layout: Layout,
 }
 

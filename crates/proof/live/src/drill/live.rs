@@ -124,7 +124,7 @@ impl LiveRegion {
         self.create_cluster_with(id, members, &database).await
     }
 
-    /// The same, with these settings in place of a master user and a database.
+    /// As `create_cluster`, with these settings instead of a master user and a database.
     pub(crate) async fn create_cluster_with(
         &self,
         id: &str,
@@ -170,7 +170,7 @@ impl LiveRegion {
             .await
     }
 
-    /// The record, once it is as it should be.
+    /// Waits until a catalog record meets the condition, and returns it.
     pub(crate) async fn ready<R: Record>(
         &self,
         id: &str,

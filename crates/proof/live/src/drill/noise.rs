@@ -16,11 +16,11 @@ const FILE_BYTES: usize = 64 << 10;
 /// Files that are there at a time.
 const FILES: usize = 500;
 
-/// The noise, until it is dropped.
+/// Background load on the machine, which runs until this is dropped.
 pub struct Noise {
     over: Arc<AtomicBool>,
     threads: Vec<JoinHandle<()>>,
-    /// Dropped with it: their processes are killed.
+    /// The background drills. Dropping them kills their processes.
     _drills: JoinSet<()>,
     folder: PathBuf,
 }

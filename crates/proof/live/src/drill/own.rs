@@ -19,7 +19,7 @@ const POLL_EVERY: Duration = Duration::from_millis(50);
 pub struct OwnRegion {
     folder: PathBuf,
     up: Child,
-    /// Nodes that restart read it again.
+    /// The temporary configuration file, kept because restarted nodes read it again.
     config: Option<tempfile::NamedTempFile>,
 }
 
@@ -45,7 +45,7 @@ impl OwnRegion {
         config: Option<&Path>,
     ) -> anyhow::Result<OwnRegion> {
         let name = format!("quorate-drill-{:08x}", rand::rng().random::<u32>());
-        // Not below a home folder: the account that engines run as could not reach it.
+        // Use the temporary folder: the engines' account could not reach one inside a home folder.
         let folder = std::env::temp_dir().join(name);
         make_open_folder(&folder)?;
         let log = std::fs::File::create(folder.join("up.log"))?;

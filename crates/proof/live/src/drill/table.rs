@@ -31,7 +31,7 @@ pub struct LiveTable {
     calls: PartitionCalls,
     api: ApiClient,
     name: String,
-    /// A connection of each client that is not in use.
+    /// Each client's idle API connection.
     connections: Mutex<HashMap<u32, Connection>>,
 }
 
@@ -222,7 +222,7 @@ fn value_of(item: &Value) -> Option<u64> {
     item["v"]["N"].as_str()?.parse().ok()
 }
 
-/// An error as it is counted: without what differs from one to the next.
+/// A label under which to count an error, without the details that vary between occurrences.
 fn named(status: StatusCode, answer: &Value) -> String {
     let code = answer["__type"].as_str().unwrap_or("no code");
     let code = code.rsplit('#').next().unwrap_or(code);
@@ -249,7 +249,7 @@ impl DrillTable for LiveTable {
 
     fn leader_zone(&self) -> Boxed<'_, anyhow::Result<ZoneName>> {
         Box::pin(async move {
-            // Answers only once the view has the table.
+            // This catalog read makes sure that the local view already has the table.
             self.region
                 .remote
                 .catalog()

@@ -83,7 +83,7 @@ impl Session for TableLedger {
                 Reply::Unknown(why) => WriteEnd::unknown(why),
                 Reply::Found(_) => WriteEnd::failed(String::from("a condition failed")),
             };
-            // The table replaces a broken connection itself.
+            // The session stays usable after an error, since the table's client reconnects by itself.
             WriteEnd {
                 session_usable: true,
                 ..end

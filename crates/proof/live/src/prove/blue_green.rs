@@ -20,7 +20,7 @@ pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
     create_blue(stage).await?;
     let target = add_proxy(stage, BLUE).await?;
     let ledger = ledger(target.clone()).await?;
-    // The ledger has no key, so that a repeated write shows.
+    // Logical replication needs a replica identity. The ledger deliberately has no key, so that duplicate writes show.
     target
         .connect()
         .await?

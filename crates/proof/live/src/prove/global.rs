@@ -11,7 +11,7 @@ use super::Prover;
 use super::stage::Stage;
 use crate::drill::{LiveGlobalTable, TableLedger};
 
-/// Reports on the row. The regions are two.
+/// Runs the global table's trial in two regions, and reports its result.
 pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
     let row = Row::GlobalTable;
     let table = LiveGlobalTable::create(&stage.layout).await?;
@@ -20,7 +20,7 @@ pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
         clients: 2,
         cut: prover.phase,
     };
-    // The drill comes first, because it needs an empty table.
+    // Run the conflict drill first, because it needs an empty table.
     let conflicts = run_global(&table, drill, &|_, _| {}).await?;
     prover.tell(&format!("clients write: {row}"));
     let replicas = table.replicas();

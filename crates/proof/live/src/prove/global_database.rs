@@ -37,7 +37,7 @@ pub(super) async fn run(prover: &Prover, stage: &Stage, second: &LiveRegion) -> 
         .global
         .context("the cluster has left its global cluster")?;
     let mut target = first.target(membership.endpoint);
-    // Each region has its own authority.
+    // Trust both regions' CAs, since the writer endpoint moves from one region to the other.
     target.ca_pem += &second.target(secondary.endpoints.writer).ca_pem;
     let switch_over = async {
         prover.tell("requesting a switchover");

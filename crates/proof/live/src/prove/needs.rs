@@ -33,7 +33,8 @@ pub(super) fn lack(row: Row, config: &Config) -> Option<String> {
     }
 }
 
-/// The doctor's other remedy, `quorate engine add`, does not help: added engines belong to another data folder.
+/// The message for a missing engine, with the package to install. `quorate engine add` would not help, since the proof uses
+/// another data folder.
 fn missing(title: &str, package: &str, found: Result<bool, EngineError>) -> Option<String> {
     let why = match found {
         Ok(true) => return None,

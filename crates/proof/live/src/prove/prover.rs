@@ -58,7 +58,7 @@ impl Prover {
             .open(rows)
             .into_iter()
             .partition(|row| matches!(row, Row::GlobalTable | Row::GlobalDatabase));
-        // With one node in a zone, a node has two copies of a volume, and one copy cannot fail alone.
+        // Losing exactly three copies needs two nodes in each zone. A single node holds two copies, which fail together.
         let nodes = 1 + u32::from(local.contains(&Row::AuroraThreeCopies));
         let in_zones = async |stage: &Stage| zones::run(self, stage, &local).await;
         let first = self.staged(&local, &REGIONS[..1], nodes, in_zones).await;
@@ -121,7 +121,7 @@ impl Prover {
                 () = self.stop.cancelled() => Err(interrupted()),
             };
             self.tell(&format!("removing {}", regions.join(" and ")));
-            // A killed node leaves mounts behind, and only its next start removes them.
+            // Restart killed nodes before cleanup: they leave mounts behind that only their next start removes.
             revived = stage.revive().await;
             played
         };

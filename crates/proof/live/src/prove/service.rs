@@ -16,9 +16,9 @@ use super::stage::Stage;
 use crate::drill::TableLedger;
 
 const REPLICA: &str = "replica";
-/// After the writer's failover one reader is left.
+/// Members of the Aurora cluster: enough that one reader remains after a failover.
 const AURORA_MEMBERS: u32 = 3;
-/// Three primaries can elect a successor when one of them dies.
+/// Shards of the Redis cluster: with three primaries, a majority remains to elect a successor.
 const SHARDS: usize = 3;
 
 /// A resource of the first region. Rows of the same service share it.
@@ -34,7 +34,7 @@ pub(super) enum Service {
 }
 
 impl Service {
-    /// None for the global table, which its row makes.
+    /// The shared resource that a row runs against. None for the global table, which its row creates.
     pub(super) fn of(row: Row) -> Option<Service> {
         Some(match row {
             Row::MultiAz | Row::ReadReplica | Row::Proxy | Row::BlueGreen => Service::Instance,
@@ -125,7 +125,7 @@ impl Service {
         Ok(members)
     }
 
-    /// The zones whose death takes a copy that accepts writes.
+    /// The zones that hold one of this resource's primaries.
     pub(super) async fn leading_zones(self, stage: &Stage) -> anyhow::Result<Vec<ZoneName>> {
         if self == Service::Table {
             return Ok(vec![stage.table.leader_zone().await?]);

@@ -11,7 +11,7 @@ use super::service::{Service, add_replica, parts};
 use super::stage::Stage;
 use super::{Prover, planned};
 
-/// Three zones need three trials. More are needed only if leaders move by themselves.
+/// Maximum zone failures to inject. Three zones need three, and more only if leaders move by themselves.
 const TRIALS_MAX: usize = 6;
 
 /// Makes the resources of these rows, and reports on each row.
@@ -77,7 +77,7 @@ async fn leading_zones(stage: &Stage, row: Row) -> anyhow::Result<Vec<ZoneName>>
     service.leading_zones(stage).await
 }
 
-/// Those of the rows that the zone's death hits.
+/// The rows whose resource has a primary in this zone.
 async fn led_from(stage: &Stage, rows: &[Row], zone: &ZoneName) -> anyhow::Result<Vec<Row>> {
     let mut hit = Vec::new();
     for row in rows {
@@ -124,7 +124,7 @@ async fn lose_zone_and_copy(prover: &Prover, stage: &Stage) -> anyhow::Result<()
     let zone = leading_zones(stage, row).await?.pop();
     let zone = zone.context("the cluster has no writer")?;
     let members = Service::Aurora.members(stage).await?;
-    // A second voter would take the catalog's quorum too. A node without a reader is preferred.
+    // Pick a non-voter, or the catalog would lose its quorum too. Prefer a node without a reader.
     let nodes = stage.region.status().await?.nodes.into_iter();
     let node = nodes
         .filter(|node| node.zone != zone && !node.voter)
@@ -135,7 +135,8 @@ async fn lose_zone_and_copy(prover: &Prover, stage: &Stage) -> anyhow::Result<()
     let trial = Trial::begin(probed, prover.phase).await?;
     let strike = async {
         prover.tell(&format!("killing {} and {zone}", node.node));
-        // In this order the writer is missed only when too few copies are left, so no reader is promoted in vain.
+        // Kill the extra node first, so that the volume has no write quorum when the writer dies, and no reader is promoted in
+        // vain.
         stage.kill_node(&node.node).await?;
         stage.kill_zone(&zone).await
     };

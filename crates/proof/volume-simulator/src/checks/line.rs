@@ -7,7 +7,8 @@ use quorate_volume::protocol::{Cut, CutHistory, GroupIndex, Lsn};
 use super::Breach;
 use crate::ledger::Made;
 
-/// The cuts of `after` are those of `before` and one more, less what the last one covers; VDL does not fall.
+/// Checks that `after` has the truncation points of `before` plus one, minus those that the new one covers, and that VDL does not
+/// fall.
 pub(crate) fn line_is_kept(before: &CutHistory, after: &CutHistory) -> Result<(), Breach> {
     let Some(own) = after.last() else {
         return Err(Breach::Line("a recovery without a cut".into()));

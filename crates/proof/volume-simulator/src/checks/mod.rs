@@ -21,7 +21,7 @@ pub enum Breach {
         writer: VolumeEpoch,
         /// The highest acknowledged LSN.
         acknowledged: Lsn,
-        /// The recovery.
+        /// The epoch of the recovery that truncated the log.
         recovery: VolumeEpoch,
         /// The LSN at which the recovery truncated the log.
         cut: Lsn,
@@ -41,7 +41,7 @@ pub enum Breach {
     WrongPage(String),
     /// A copy broke one of its invariants.
     Copy(String),
-    /// VDL fell.
+    /// A writer's volume durable LSN (VDL) decreased.
     Fell {
         /// The writer.
         writer: VolumeEpoch,

@@ -16,7 +16,7 @@ use super::target::Target;
 use crate::cli::ConnectArgs;
 use crate::commands::env::gateway_of;
 
-/// Returns only with an error.
+/// Replaces this process with the engine's client, so it returns only on an error.
 pub(crate) async fn connect(args: ConnectArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     let (api, _) = gateway_of(&layout, layout.pick_region(args.region)?).await?;

@@ -9,7 +9,7 @@ use quorate_wire::client::{at, from_xml, text};
 /// One kind of resource, and the paths into its description.
 struct Kind {
     prefix: &'static str,
-    /// As in `DBInstance`, whose action is `DescribeDBInstances`.
+    /// The resource's name in the API, such as `DBInstance`, whose action is `DescribeDBInstances`.
     noun: &'static str,
     id: &'static str,
     /// Paths to the writer endpoint; the first one present is used.
@@ -46,7 +46,7 @@ impl Kind {
         } else {
             Call::rds
         };
-        // The services differ in the names that they take.
+        // A name that is valid in one service may be invalid in another, so treat that error as not found.
         let is_absent =
             |it: &Refusal| it.code.contains("NotFound") || it.code == "InvalidParameterValue";
         let answer = match api.call(call(&action, &parameters)).await {
@@ -92,7 +92,7 @@ impl Target {
                 other.prefix
             ),
         };
-        // Its endpoint would hold the connection, as in a failover.
+        // Fail early: a stopped resource's endpoint would keep the client waiting, as in a failover.
         let is_stopped = |member| text(&described, member) == "stopped";
         ensure!(
             !is_stopped("Status") && !is_stopped("DBInstanceStatus"),

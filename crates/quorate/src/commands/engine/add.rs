@@ -66,7 +66,7 @@ fn login(user: String) -> anyhow::Result<(String, String)> {
 struct Adding<'a> {
     layout: &'a Layout,
     engines: &'a HostEngines,
-    /// Whether databases are tried first.
+    /// Whether database engines get a trial run before they are added.
     tries: bool,
 }
 
@@ -154,7 +154,7 @@ impl Adding<'_> {
     }
 }
 
-/// The engines of a root that can be used. Servers that cannot are named with the reason.
+/// Finds the usable engines in a root file system, and reports why each other server is unusable.
 fn find(engines: &HostEngines, root: &Path) -> anyhow::Result<Vec<Found>> {
     let root = engines.root(root.to_path_buf());
     let found = engines.in_root(&root)?;

@@ -15,7 +15,7 @@ use crate::table::{print_json, print_table};
 struct Row {
     engine: &'static str,
     version: String,
-    /// Where it lies: a folder of the host, or the root that was added.
+    /// The engine's location: a folder of the host, or the root that was added.
     place: PathBuf,
     /// The image that the root was unpacked from.
     image: Option<String>,

@@ -35,7 +35,7 @@ pub(super) async fn remove(
     let is_it = |one: &&AddedEngine| (&one.engine, &one.version) == (name, version);
     let added = match engines.known.iter().find(is_it) {
         Some(added) => Some(added),
-        // It has another version than when it was added.
+        // The engine's version may have changed since it was added, so search by its present version.
         None => {
             let all = engines.all(&engines.known)?;
             let mut all = all.iter();

@@ -57,7 +57,8 @@ pub(super) async fn try_root(
     Ok(limits)
 }
 
-/// A cache that fails is added with a warning, so that it does not keep out the databases of its root.
+/// Gives each cache engine a trial run. One that fails is added with a warning, so that it does not keep out the databases of its
+/// root.
 async fn try_caches(bench: &TrialBench, root: &EngineRoot) -> anyhow::Result<()> {
     let note = |name: String, tried: Result<(), TrialError>| {
         if let Err(error) = tried {

@@ -19,7 +19,7 @@ use crate::table::say;
 /// The polling interval while a node drains.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
-/// Lets things be placed on the node again.
+/// Cancels a drain, so that resources can be placed on the node again.
 pub(super) async fn stay(options: &OfficeOptions, node: &NodeId) -> anyhow::Result<()> {
     let region = Office::open(options)?.reach()?;
     let catalog = region.remote.catalog();

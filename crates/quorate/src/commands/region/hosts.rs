@@ -63,7 +63,7 @@ pub(super) async fn replace(
     let map = office.map.clone();
     let known = office.map.nodes.iter_mut().find(|known| known.id == *node);
     let known = known.with_context(|| format!("{} has no node {node}", map.region))?;
-    // After `region survive` it is no voter, and the catalog needs no other one.
+    // After `region survive` the lost node is no voter, so replacing it does not need the other voters.
     let home = region
         .remote
         .catalog()

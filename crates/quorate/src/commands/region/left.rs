@@ -34,7 +34,7 @@ pub(super) async fn left_on(catalog: &Catalog, node: &NodeId) -> Result<Vec<Stri
     for stored in catalog.list::<Cache>().await? {
         let shards = stored.record.topology.shards.values();
         let here: Vec<&Shard> = shards.filter(|shard| has_member(shard, node)).collect();
-        // Nobody has its data but this node.
+        // A shard with a single member has its only copy on this node.
         let alone = |shard: &&Shard| shard.members.len() == 1;
         if here.iter().any(alone) && stored.record.kind != CacheKind::Memcached {
             let id = &stored.id;

@@ -115,7 +115,7 @@ impl Office {
         self.write_token(&ca, &directory, PeerRole::Node(node.id.clone()), out)
     }
 
-    /// Writes a process's newest token. A node's is one for a whole host if this folder is a host's.
+    /// Writes a process's newest token. In a folder of `quorate host`, a node's token covers its gateway too.
     pub(super) fn write_token(
         &self,
         ca: &CertificateAuthority,
@@ -174,7 +174,8 @@ impl Office {
         if host_config(&self.layout).is_none() || !self.layout.ca(name).exists() {
             return GatewayRegion::follow(&self.layout, name);
         }
-        // This folder may be the backup of the first host, whose gateway is refused when that host is replaced.
+        // Use a separate identity: this folder may be the backup of the first host, whose gateway is refused when that host is
+        // replaced.
         let own = Identity::for_gateway(&load_ca(&self.layout, name)?, &self.map, "office")?;
         GatewayRegion::follow_as(own, &self.layout.region(name))
     }

@@ -159,7 +159,7 @@ impl Assignment {
             None => self.member_group.clone(),
         };
         let mut cluster = self.cluster().clone();
-        // The upgrade itself writes.
+        // Allow writes, because the upgrade itself writes to the database.
         cluster.access = Access::Open;
         cluster.settings.engine_version.clone_from(&wanted.major.to);
         let groups = merge_groups(

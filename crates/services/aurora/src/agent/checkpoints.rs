@@ -24,7 +24,7 @@ const FIRST_PAUSE: Duration = Duration::from_secs(5);
 const OWN_SCHEDULE: &str = "checkpoint_timeout";
 /// With more log to replay, a new reader is quicker if it waits for the writer's checkpoint.
 const READER_REPLAY_BYTES_MAX: u64 = 16 << 20;
-/// Under a bulk load the log never gets that short.
+/// The longest that a new reader waits for a checkpoint. Under a bulk load the log to replay never gets short enough.
 const READER_WAIT_MAX: Duration = Duration::from_secs(30);
 const ASK_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -98,7 +98,8 @@ async fn write_checkpoints(writer: Arc<dyn SharingServer>, has_successor: Arc<At
     }
 }
 
-/// The first poll always checkpoints: no reader moves or takes over before a promoted writer has done so.
+/// Polls the writer, and requests checkpoints when due. The first poll always checkpoints: no reader moves or takes over before a
+/// promoted writer has done so.
 async fn poll(
     writer: &dyn SharingServer,
     before: Option<Backlog>,

@@ -8,8 +8,7 @@ use super::engine::{Part, Server};
 use super::member::Member;
 
 impl Member {
-    /// A region that was down may have missed a failover. True if it has just queried the other regions: the records may have
-    /// changed.
+    /// Queries the other regions if this one may have missed a failover while down. True if it did: the records may have changed.
     pub(super) async fn asks_other_regions(
         &mut self,
         assignment: &Assignment,

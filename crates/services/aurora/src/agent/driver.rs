@@ -43,7 +43,7 @@ impl Driven for Member {
                 return Ok(Progress::Waiting);
             }
         }
-        // A writer's start is a failover, and readers come back with it.
+        // Only initialization queues as heavy work. Starting a writer or its readers is part of a failover, and must not wait.
         let work = (step == MemberStep::Initialize).then_some(Work::Build);
         if !self.host.base.turns.admits(&mut turn, work) {
             self.turn = turn;

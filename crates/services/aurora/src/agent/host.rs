@@ -49,7 +49,7 @@ pub struct AuroraHost {
     pub(super) caller: Arc<Caller>,
     /// Where snapshots are; none where this node has no archive that it can use.
     pub(super) archive: Option<Archive>,
-    /// Names this run of the agent.
+    /// The id of this incarnation of the agent.
     pub(super) run: u64,
     /// The mounts that run here, by `Slot::name`.
     pub(super) mounts: Mutex<BTreeMap<String, MountHandle>>,
@@ -59,7 +59,7 @@ pub struct AuroraHost {
 #[derive(Clone)]
 pub(super) struct MountHandle {
     pub(super) volume: VolumeId,
-    /// The epoch at which it writes; none when it reads.
+    /// The epoch at which the mount writes; none for a reader's mount.
     pub(super) at: Option<Epoch>,
     pub(super) orders: mpsc::Sender<MountOrder>,
     pub(super) state: watch::Receiver<MountState>,

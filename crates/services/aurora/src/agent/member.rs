@@ -34,9 +34,9 @@ const REST: std::time::Duration = std::time::Duration::from_secs(1);
 /// A mount, and what it was made for.
 pub(super) struct Mount {
     pub(super) process: MountProcess,
-    /// The epoch at which it writes; none when it reads.
+    /// The epoch at which the mount writes; none for a reader's mount.
     pub(super) at: Option<Epoch>,
-    /// Set while it serves the files of a reader that follows the volume.
+    /// The state of moves to newer views. Set only for a reader that follows the volume.
     pub(super) moving: Option<Moving>,
 }
 
@@ -56,7 +56,8 @@ pub(super) struct Member {
     pub(super) relay: Option<Relay>,
     /// The replication slot of a writer that follows a DB instance.
     pub(super) source_slot: Option<String>,
-    /// Whether it has run, or has asked the other regions of its global cluster, since this node started.
+    /// Whether the member's role in its global cluster is confirmed: since this node started, its engine ran or it queried the
+    /// other regions.
     pub(super) knows_global_role: bool,
     /// The engine ended by itself since the mount was made.
     pub(super) crashed: bool,
@@ -72,7 +73,7 @@ pub(super) struct Member {
     pub(super) view_follows: Option<UnixMillis>,
     /// Whether a writer has logged a statement that readers cannot replay, and the catalog does not say so yet.
     pub(super) has_unrepeatable: bool,
-    /// Since when a reader does not stream though it could.
+    /// Since when a reader has not been streaming although its writer serves.
     pub(super) silent_since: Option<Instant>,
     /// Since when a reader that is about to start has waited for the writer's checkpoint.
     pub(super) awaits_checkpoint_since: Option<Instant>,
@@ -94,7 +95,7 @@ pub(super) struct Member {
     pub(super) analyzing: Option<Analyzing>,
     /// Notified when a step of the upgrade or of its statistics finishes.
     pub(super) wakeup: Arc<Notify>,
-    /// Its place in the node's queue, while it waits there.
+    /// The member's place in the node's queue for heavy work, while it waits there.
     pub(super) turn: Option<Turn>,
     /// The catalog's keys that its driver watches.
     pub(super) inputs: Vec<String>,
@@ -306,10 +307,10 @@ impl Member {
         }
     }
 
-    /// False when there is an engine that did not stop in time.
+    /// Stops the engine, if there is one. Returns false if it did not stop in time.
     async fn stop_engine(&mut self, how: Stop) -> bool {
         if let Some(engine) = &mut self.engine {
-            // A server that stops refuses checkpoints, and each refusal is a warning.
+            // Stop requesting checkpoints first: a stopping server refuses them, and each refusal logs a warning.
             engine.checkpoints.shutdown().await;
             if !engine.server.stop(how, STOP_TIMEOUT).await {
                 tracing::warn!(resource = %self.resource_id, "an engine does not stop in time");

@@ -13,7 +13,8 @@ use crate::agent::assignment::Assignment;
 use crate::agent::member::Member;
 
 impl Member {
-    /// Waits while the snapshot is still being taken. An attempt that is cut short begins again.
+    /// Imports a DB instance's snapshot into the volume. Waits while the snapshot is still being taken. An attempt that is cut
+    /// short begins again.
     pub(super) async fn import_snapshot(
         &mut self,
         assignment: &Assignment,

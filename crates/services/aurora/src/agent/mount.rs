@@ -19,7 +19,7 @@ use quorate_volume_fs::fuse::take_away;
 
 use crate::mount::{MOUNT_COMMAND, MountNews, MountOrder, MountSpec, MountStep};
 
-/// Orders that wait to be written to the process.
+/// The most commands queued for the mount process.
 const ORDERS_MAX: usize = 16;
 /// How long a mount process has to end once it is told to.
 const END_TIMEOUT: Duration = Duration::from_secs(5);
@@ -111,11 +111,11 @@ impl MountProcess {
 
     /// Unmounts the volume. No engine may run on it any more.
     pub(super) async fn end(mut self) {
-        // Its standard input closes when the last sender of orders goes; the signal does not wait for those.
+        // Send a signal: the process's standard input would close only once all command senders are dropped.
         let pid = self.child.id().and_then(|pid| i32::try_from(pid).ok());
         if let Some(pid) = pid {
             let pid = nix::unistd::Pid::from_raw(pid);
-            // It may have ended already.
+            // Ignore the error: the process may have exited already.
             let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM);
         }
         if tokio::time::timeout(END_TIMEOUT, self.child.wait())

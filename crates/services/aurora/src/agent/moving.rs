@@ -100,14 +100,14 @@ impl Member {
         let epoch = assignment.epoch();
         moving.under_way.spawn(async move {
             steps.take(MountStep::OpenView(layout.clone())).await?;
-            // A writer that was replaced would report less log than the view has.
+            // Check that the writer is unchanged: a replaced writer would report a log position behind the view's.
             let newest = host.base.catalog.read::<Cluster>(&cluster).await?;
             if newest.is_none_or(|newest| newest.record.epoch != epoch) {
                 return Err(StepError::Host(String::from(
                     "the cluster's writer has changed",
                 )));
             }
-            // The view would read a group that was added meanwhile as zeros.
+            // Check that the volume has not grown: the view would read a newly added protection group as zeros.
             let volume = host.base.catalog.read::<Volume>(&layout.volume.0).await?;
             if volume.is_none_or(|volume| volume.record.groups.len() != layout.groups.len()) {
                 return Err(StepError::Host(String::from("the volume has grown")));

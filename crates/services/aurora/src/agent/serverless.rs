@@ -24,7 +24,7 @@ use crate::decide::capacity::Demand;
 const MEASURE_EVERY: Duration = Duration::from_secs(1);
 /// The time for gateways to learn of a pause, and for a connection that they let through before to log in.
 const DRAIN: Duration = Duration::from_secs(1);
-/// Longer than a mount buffers unsynced records.
+/// The polling interval while a pausing writer's log settles. It is longer than a mount buffers unsynced records.
 const SETTLE_EVERY: Duration = Duration::from_millis(100);
 const SETTLE_WITHIN: Duration = Duration::from_secs(3);
 
@@ -34,7 +34,7 @@ pub(super) struct Meter {
     demand: Demand,
     /// The time of the last measurement, the processor time until then, and the capacity since.
     last: Option<(Instant, f64, Capacity)>,
-    /// The capacity that its cache was sized for.
+    /// The capacity that the engine's buffer cache was sized for.
     cache: Option<Capacity>,
     resizing: JoinSet<Result<(), EngineError>>,
     /// The last counts of sessions. A higher one shows connections that are too short to be seen.
@@ -137,7 +137,7 @@ impl Member {
             recorder.period().0,
             &figures,
         );
-        // The client that an engine was started for comes first.
+        // Skip the rest in the first round, so as not to delay the client that the engine was started for.
         if is_first {
             return Ok(());
         }
@@ -230,7 +230,8 @@ impl Member {
         Ok(Progress::Asleep)
     }
 
-    /// Segments learn from the writer's next heartbeat that its last records are complete. Without that they cannot be archived.
+    /// Waits until the segments learn from the writer's heartbeat that its last records are durable. Otherwise those cannot be
+    /// archived.
     async fn let_segments_learn_the_end(&self, assignment: &Assignment) -> Result<(), StepError> {
         let catalog = &self.host.base.catalog;
         let volume = VolumeId(assignment.cluster().resource_id.clone());
@@ -245,7 +246,7 @@ impl Member {
         );
         let learned = async {
             let mut before = None;
-            // A connection that resumes the member does not wait for this.
+            // Stop waiting when the catalog changes, so that a connection that resumes the member is not delayed.
             while assignment.is_current(catalog) {
                 let end = source
                     .complete()

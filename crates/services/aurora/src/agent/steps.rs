@@ -171,7 +171,8 @@ impl Member {
             view: rand::rng().random(),
             overlay: self.overlay(Slot::First),
             alone,
-            // The writer of a replica cluster never ends its recovery, so its pages may go back at any time.
+            // A replica cluster's readers cannot move to newer views: its writer stays in recovery, so pages may revert to older
+            // versions.
             follows: assignment.engine().shares_files()
                 && !alone
                 && assignment.cluster().replicates.is_none(),
@@ -340,5 +341,5 @@ impl Member {
     }
 }
 
-/// Says that the volume's first files are complete.
+/// The marker file that says that the volume's initial database files are complete.
 const INITIALIZED: &str = "quorate.initialized";

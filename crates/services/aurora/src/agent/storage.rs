@@ -17,7 +17,7 @@ const STALL: Duration = Duration::from_secs(3);
 /// Detects stalls of a volume's log.
 #[derive(Debug, Default)]
 pub(super) struct StorageWatch {
-    /// A VDL above which records wait, and when it was first seen so.
+    /// A VDL with pending records above it, and when that state was first seen.
     waits: Option<(Lsn, Instant)>,
 }
 

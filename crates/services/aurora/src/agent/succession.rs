@@ -20,13 +20,13 @@ use crate::decide::succession::{
 };
 use crate::mount::MountMode;
 
-/// A successor that has not caught up by then is given up.
+/// The time that a reader's replacement engine gets to catch up, before it is abandoned.
 const READY_WITHIN: Duration = Duration::from_secs(600);
 /// A successor may be this far behind the engine that it replaces.
 const BEHIND_MAX: Duration = Duration::from_millis(100);
 /// The free memory that a successor and its mount need, as a multiple of the serving engine's.
 const MEMORY_MARGIN: f64 = 1.5;
-/// A second engine that hangs holds up the driver, and so a failover, no longer than this.
+/// The timeout for polling the second engine, which bounds how long a hung one can delay the driver and a failover.
 const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
@@ -93,7 +93,7 @@ impl Sibling {
 }
 
 impl Member {
-    /// Begins a succession that is due, or takes the next step of one. True if another engine serves now.
+    /// Begins or advances the replacement of the reader's engine by one on a newer view. True if the new engine has taken over.
     pub(super) async fn keep_succession(
         &mut self,
         assignment: &Assignment,
@@ -118,7 +118,8 @@ impl Member {
         self.slot != slot
     }
 
-    /// Whether a full overlay is left to a successor. A serverless member's capacity is too small for two engines.
+    /// Whether a reader with a full overlay can be replaced by a second engine. A serverless member's capacity is too small for
+    /// two.
     pub(super) async fn can_have_successor(
         &self,
         assignment: &Assignment,
@@ -172,7 +173,7 @@ impl Member {
         Ok(())
     }
 
-    /// False once the sibling is not needed any more.
+    /// Advances the second engine by one step. Returns false once that engine is no longer needed.
     async fn advance(
         &mut self,
         assignment: &Assignment,
@@ -332,7 +333,7 @@ impl Member {
     }
 }
 
-/// The answer of a second engine. One failed poll proves nothing: the deadline of its stage decides.
+/// Awaits a query to the reader's second engine; none on an error or a timeout. Only its stage's deadline fails that engine.
 async fn poll<T>(asking: impl Future<Output = Result<T, StepError>>) -> Option<T> {
     let late = |_| Err(StepError::Host(String::from("timeout")));
     let answer = tokio::time::timeout(POLL_TIMEOUT, asking)

@@ -23,14 +23,14 @@ use crate::agent::member::Member;
 use crate::agent::upgraded;
 
 impl Member {
-    /// One round of an upgrade while the earlier version serves. True when its server was stopped for it.
+    /// Runs one round of an upgrade while the old version serves. Returns true if the server was stopped for the upgrade.
     pub(super) async fn keep_upgrade(
         &mut self,
         assignment: &Assignment,
         server: &Server,
     ) -> Result<bool, StepError> {
         let Some(wanted) = &assignment.cluster().upgrades.present else {
-            // Its remains are removed before the next start.
+            // The abandoned upgrade's files are removed before the engine's next start.
             self.upgrading = None;
             return Ok(false);
         };

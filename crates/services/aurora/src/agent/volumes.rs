@@ -232,8 +232,8 @@ async fn forget_when_gone(host: &AuroraHost, volume: &VolumeId) -> Result<(), Ca
 
 /// Sends a layout to its volume's mounts. A mount that does not accept it gets it at the next poll.
 ///
-/// A writer gets it only while the catalog has its epoch, read after the layout: a group's segments have promised no epoch when
-/// they are new, and a writer that was replaced could write there.
+/// A writer gets the layout only while the catalog has its epoch, read after the layout: a group's segments have promised no
+/// epoch when they are new, and a writer that was replaced could write there.
 fn tell_mounts(host: &AuroraHost, layout: &Layout) -> Result<(), CatalogError> {
     let mounts = host.mounts().clone();
     let clusters = host.base.catalog.view().table::<Cluster>()?;
@@ -283,7 +283,8 @@ fn report(host: &AuroraHost, volume: &VolumeId) {
         writer: writer_report(host, volume),
     };
     let bytes = serde_json::to_vec(&report).expect("reports are plain data");
-    // A mount may outlast the record of its volume, and nothing would take its report back.
+    // Report only volumes that are in the catalog: a mount may outlast its volume's record, and its report would never be
+    // cleared.
     let is_known = host
         .base
         .catalog

@@ -15,7 +15,7 @@ use crate::agent::assignment::Assignment;
 use crate::agent::engine::{Part, Server};
 use crate::agent::member::Member;
 
-/// Updates what an earlier version created in the engine. It serves without that, as it did before.
+/// Updates the objects that an earlier release created in the engine. If that fails, the engine serves as before.
 pub(super) async fn keep_up(assignment: &Assignment, server: &Server) {
     if let Err(error) = server
         .cluster
@@ -56,7 +56,7 @@ impl Member {
             && assignment.member().pause.is_some()
             && !assignment.cluster().upgrades.unfinished
         {
-            // A client waits, and the engine has served like this before.
+            // Open the endpoints early: a client is waiting, and the engine has served with these accounts before.
             self.open_endpoints(assignment, &server).await?;
             keep_up(assignment, &server).await;
             return Ok(());
@@ -65,7 +65,7 @@ impl Member {
                 server.cluster.renew_roles(self, assignment).await?;
             }
             keep_up(assignment, &server).await;
-            // Users cannot remove the publications and subscriptions that came with a copy.
+            // Drop the blue/green publications and subscriptions that came with copied files: users cannot remove them.
             if assignment.cluster().holds_files_of_source()
                 && assignment.cluster().access.is_open()
                 && let Err(error) = server.sql.cutover().unlink().await

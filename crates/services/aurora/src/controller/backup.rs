@@ -22,7 +22,8 @@ use crate::decide::transfer::{ReadingWay, decide_reading};
 use crate::decide::trial::is_trusted;
 
 const DAY_MS: u64 = 86_400_000;
-/// A clone usually gets an instance at once, whose writer would cut off a snapshot that is taken without one.
+/// How long the first base snapshot waits for an instance. A clone usually gets an instance at once, whose writer would cut off a
+/// snapshot that is taken without one.
 const INSTANCE_WAIT_MS: u64 = 20_000;
 
 /// The first change that is due to a cluster's automated backups, if any is.
@@ -186,7 +187,8 @@ pub(super) fn base(cluster: &Cluster, id: &str, now: UnixMillis) -> ClusterSnaps
     }
 }
 
-/// AWS's form, as in `rds:books-2026-11-24-03-15`; with more digits where an earlier cluster's has that name.
+/// An unused name for an automated snapshot, in AWS's form, as in `rds:books-2026-11-24-03-15`; with more digits where an earlier
+/// cluster's has that name.
 fn free_name(world: &World, cluster: &str) -> Option<String> {
     let minute: String = world.now.to_iso8601().chars().take(16).collect();
     let name = format!("rds:{cluster}-{}", minute.replace(['T', ':'], "-"));
@@ -229,7 +231,7 @@ fn plan_expiry(world: &World, cluster: &Cluster, backup: &Stored<ClusterBackup>)
         let newer = bases
             .iter()
             .any(|base| base.at > snapshot.record.created_at);
-        // The snapshot of a lost volume is no base, so it ages by itself.
+        // A lost volume's snapshot is not a PITR base, so it expires by its own age.
         let is_old = snapshot.record.status == SnapshotStatus::Available
             && snapshot
                 .record

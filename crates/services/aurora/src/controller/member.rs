@@ -104,7 +104,7 @@ pub(super) fn place(member: &mut ClusterMember, node: NodeId, now: UnixMillis) {
     member.since = now;
 }
 
-/// A node in the zone asked for; else in a zone that has no other member of the cluster; else any.
+/// Chooses a member's node: one in the zone asked for; else in a zone that has no other member of the cluster; else any.
 fn for_member(
     world: &World,
     cluster: &Cluster,

@@ -11,7 +11,7 @@ use crate::controller::cluster::{EventDraft, change};
 use crate::controller::restore::is_read;
 use crate::decide::pause::{PauseFacts, decide_pauses};
 
-/// Far longer than an archiver needs for the last records.
+/// The time allowed for archiving a paused cluster's last records; far more than an archiver needs.
 const ARCHIVED_WITHIN_MS: u64 = 600_000;
 
 /// Whether the writer died as it paused, and left records that only the next writer can declare complete.
@@ -85,7 +85,7 @@ pub(super) fn plan_pauses(world: &World, stored: &Stored<Cluster>) -> Option<Pla
     ))
 }
 
-/// A record that cannot be read pauses nothing.
+/// Whether a blue/green deployment needs the cluster's writer. An unreadable record counts as yes, which prevents a pause.
 fn is_deployed(world: &World, cluster: &str) -> bool {
     !world
         .view

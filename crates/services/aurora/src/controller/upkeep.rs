@@ -112,7 +112,7 @@ async fn remove(
     Ok(())
 }
 
-/// The folders of a snapshot that no other one needs. One that was never taken in any attempt has none.
+/// The archive folders that only this snapshot uses. A snapshot without any attempt has none.
 fn folders_alone(
     snapshot: &Stored<ClusterSnapshot>,
     all: &[Stored<ClusterSnapshot>],

@@ -10,7 +10,7 @@ const AIM: f64 = 0.7;
 const SATURATED: f64 = 0.85;
 /// Capacity stays at the peak demand of this many seconds.
 const CALM_S: usize = 15;
-/// An engine starts with a whole processor, because a client waits for it.
+/// The initial capacity. An engine starts with a whole processor, because a client waits for it.
 const AT_START: Capacity = Capacity(4);
 
 /// The capacity demanded in each of the last seconds.
@@ -37,7 +37,7 @@ impl Demand {
         self.0.truncate(CALM_S);
     }
 
-    /// The capacity that it should have, if its host is large enough.
+    /// The capacity that the member should have, if its host is large enough.
     #[must_use]
     pub fn wanted(&self, scaling: Scaling) -> Capacity {
         self.0

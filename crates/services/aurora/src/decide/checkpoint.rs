@@ -14,7 +14,7 @@ const IDLE_BYTES_MAX: u64 = 32 << 10;
 pub struct Backlog {
     /// Bytes of log since the last checkpoint.
     pub bytes: u64,
-    /// Whether it has replication slots. A running reader cannot take those over.
+    /// Whether the writer has replication slots. A running reader cannot take those over.
     pub has_slots: bool,
 }
 
@@ -34,7 +34,7 @@ pub fn has_successor(cluster: &Cluster) -> bool {
         && awake().any(|reader| reader.node.as_ref() != writers_node)
 }
 
-/// Decides by the last two polls.
+/// Whether a checkpoint is due, given the writer's last two polls.
 #[must_use]
 pub fn is_checkpoint_due(before: Backlog, now: Backlog, has_successor: bool) -> bool {
     let is_idle = now.bytes.abs_diff(before.bytes) < IDLE_BYTES_MAX;

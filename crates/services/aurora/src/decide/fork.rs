@@ -11,11 +11,11 @@ const CLONES_MAX: usize = 15;
 /// A source as it is to be forked.
 #[derive(Debug, Clone, Copy)]
 pub struct ForkOf<'a> {
-    /// Its volume's id.
+    /// The source volume's id.
     pub volume: &'a str,
-    /// Its volume's record.
+    /// The source volume's record.
     pub record: &'a Volume,
-    /// The view that holds what is forked.
+    /// The id of the view that pins the source's pages at the fork point.
     pub view: u64,
     /// Each group's complete point as of the view; not empty.
     pub complete: &'a BTreeMap<GroupIndex, Complete>,

@@ -56,7 +56,7 @@ fn has_restarted(cluster: &Cluster) -> bool {
     })
 }
 
-/// Decides the cluster's status that follows the present one, if another does. `placed` says whether its volume is.
+/// Decides the cluster's next status, if it changes. `placed` says whether its volume has been placed on nodes.
 #[must_use]
 pub fn decide_cluster_status(
     cluster: &Cluster,

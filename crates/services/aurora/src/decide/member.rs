@@ -14,7 +14,7 @@ pub struct MemberFacts {
     pub desired: Desired,
     /// Whether the member is being deleted.
     pub deleted: bool,
-    /// Whether it is serverless, and paused.
+    /// Whether the member is serverless and paused.
     pub paused: bool,
     /// Whether the member writes.
     pub writes: bool,
@@ -45,7 +45,7 @@ pub struct MemberFacts {
 /// The state of a member's mount.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MountFacts {
-    /// There is none.
+    /// The member has no mount.
     None,
     /// The volume is being opened.
     Opening {
@@ -118,7 +118,7 @@ pub enum MemberStep {
     Wait(&'static str),
 }
 
-/// Decides what is next.
+/// Decides the agent's next step for a member.
 #[must_use]
 pub fn decide_member(facts: &MemberFacts) -> MemberStep {
     if facts.deleted || facts.desired == Desired::Deleted {

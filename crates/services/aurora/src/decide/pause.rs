@@ -9,7 +9,8 @@ use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterStatus, Pause,
 use quorate_rds::clusters::records;
 use quorate_rds::model::{Desired, MemberState, Status};
 
-/// A report of idleness may be from before the connection that a member was resumed for.
+/// The minimum time that a resumed member stays awake. A report of idleness may be from before the connection that a member was
+/// resumed for.
 const AWAKE_MS_MIN: u64 = 2_000;
 
 /// The inputs for deciding a cluster's pauses.

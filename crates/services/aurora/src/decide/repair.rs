@@ -31,7 +31,7 @@ pub struct RepairFacts<'a> {
 /// The repair action for a group's segments.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RepairDecision {
-    /// Nothing.
+    /// No repair is needed.
     Leave,
     /// Begin to replace a segment: the second set has `by` in its place.
     Replace {
@@ -46,7 +46,7 @@ pub enum RepairDecision {
     GoBack,
 }
 
-/// Decides about one group.
+/// Decides the next repair step for one protection group.
 #[must_use]
 pub fn decide_repair(group: &Group, facts: &RepairFacts<'_>) -> RepairDecision {
     if let Some((incoming, outgoing)) = group.replacement() {

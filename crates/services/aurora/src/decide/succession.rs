@@ -4,15 +4,16 @@ use std::time::Duration;
 
 /// The backoff after a second engine has failed.
 const RETRY_AFTER: Duration = Duration::from_secs(30);
-/// Gateways that lag behind the catalog may still open connections to the former engine.
+/// The minimum time to drain a replaced engine. Gateways that lag behind the catalog may still open connections to the former
+/// engine.
 const DRAIN_MIN: Duration = Duration::from_secs(3);
 
-/// A reader with one engine.
+/// The inputs for deciding whether a reader starts a replacement engine.
 #[derive(Debug, Clone, Copy)]
 pub struct SuccessorFacts {
     /// The size of its overlay.
     pub overlay_bytes: u64,
-    /// The size when its engine took over from another one.
+    /// The overlay's size when the present engine took over from its predecessor.
     pub first_bytes: u64,
     /// `aurora_overlay_bytes`.
     pub bytes_max: u64,
@@ -28,7 +29,7 @@ pub fn is_successor_due(facts: SuccessorFacts) -> bool {
         && facts.since_failure.is_none_or(|time| time > RETRY_AFTER)
 }
 
-/// An engine that gets no new connections.
+/// The observed state of a draining engine, which gets no new connections.
 #[derive(Debug, Clone, Copy)]
 pub struct DrainFacts {
     /// The time since the catalog named its successor.
@@ -37,7 +38,7 @@ pub struct DrainFacts {
     pub drain_time: Duration,
     /// Whether a user is connected.
     pub has_clients: bool,
-    /// Whether it has stopped following a running writer.
+    /// Whether the engine has stopped replicating from a running writer.
     pub is_stale: bool,
     /// Whether its overlay may grow further.
     pub has_disk_space: bool,
@@ -50,7 +51,7 @@ pub enum Drain {
     Wait,
     /// Close the sessions that are between transactions.
     CloseIdle,
-    /// End it, with any sessions.
+    /// Stop the engine, even if it has sessions.
     End,
 }
 

@@ -23,7 +23,7 @@ pub struct TransferFacts<'a> {
     pub attempt: Option<&'a Attempt>,
     /// When the copy was asked for.
     pub asked_at: UnixMillis,
-    /// The nodes that could do it, the best first; alive or not.
+    /// The nodes that could run the transfer, the best first; alive or not.
     pub nodes: &'a [NodeId],
     /// The nodes that renew their sessions.
     pub alive: &'a BTreeSet<NodeId>,
@@ -38,7 +38,7 @@ pub struct TransferFacts<'a> {
 pub enum TransferDecision {
     /// An attempt is running, or the transfer is waiting.
     Wait,
-    /// The attempt is over; why.
+    /// The attempt has ended, for this reason.
     Over(String),
     /// This node makes this attempt.
     Begin {
@@ -51,7 +51,7 @@ pub enum TransferDecision {
     Fail(String),
 }
 
-/// Decides what is next.
+/// Decides a transfer's next step.
 #[must_use]
 pub fn decide_transfer(facts: &TransferFacts<'_>) -> TransferDecision {
     if let Some(attempt) = facts.attempt.filter(|attempt| attempt.is_open()) {
@@ -88,7 +88,7 @@ pub fn decide_transfer(facts: &TransferFacts<'_>) -> TransferDecision {
 /// How a cluster's volume can be read with all that was acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadingWay {
-    /// Alongside its writer, which sends the complete LSN to the segments.
+    /// The volume is read while its writer runs, which sends the complete LSN to the segments.
     BesideWriter,
     /// There is no writer, so the transfer first opens the volume at its own epoch.
     AtOwnEpoch,

@@ -26,7 +26,7 @@ pub const MISSES_MAX: u32 = 4;
 pub struct TrialFacts<'a> {
     /// The cluster's backup.
     pub backup: &'a ClusterBackup,
-    /// Its bases.
+    /// The backup's base snapshots.
     pub bases: &'a [Base<Lsn>],
     /// When the cluster was created.
     pub created_at: UnixMillis,
@@ -94,7 +94,8 @@ pub fn decide_trial(facts: &TrialFacts<'_>) -> TrialDecision {
     }
 }
 
-/// Another node after each miss, because the obstacle may be the node's own.
+/// Chooses a trial's node, avoiding the writer's. Rotates after each trial that did not pass, as the cause may be local to a
+/// node.
 fn choose_node(facts: &TrialFacts<'_>) -> Option<NodeId> {
     let alive = facts.nodes.iter().filter(|n| facts.alive.contains(*n));
     let (writer, others): (Vec<_>, Vec<_>) = alive.partition(|n| Some(*n) == facts.writer);
@@ -125,7 +126,7 @@ pub enum TrialLog {
     Archived(Vec<LogRun>),
     /// The archiver has not come that far.
     NotYet,
-    /// The base's chain ended before.
+    /// The base snapshot's log chain ended before the needed LSN.
     Never,
 }
 
@@ -147,11 +148,11 @@ pub fn decide_log(backup: &ClusterBackup, base: Lsn, to: Lsn) -> TrialLog {
 pub struct Compared {
     /// The LSN at which they were compared.
     pub lsn: Lsn,
-    /// How many they are, without pages of zeros.
+    /// The number of compared pages, excluding all-zero pages.
     pub pages: u64,
-    /// Their share of the volume; none if they are all of it.
+    /// The compared percentage of the volume; none if all of it was compared.
     pub percent: Option<u64>,
-    /// The first page of the next trial's share.
+    /// The first page of the next trial's range.
     pub next_page: PageId,
 }
 

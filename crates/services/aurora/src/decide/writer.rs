@@ -31,7 +31,7 @@ pub struct WriterFacts<'a> {
 /// The decision about a cluster's writer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WriterDecision {
-    /// Nothing.
+    /// The writer stays as it is.
     Stay,
     /// The cluster has no writer: this member becomes it, at the present epoch.
     Begin {

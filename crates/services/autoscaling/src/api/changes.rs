@@ -16,7 +16,7 @@ use crate::resources::describe;
 use crate::signals::minutes;
 
 const TARGETS_MAX: usize = 2_000;
-/// AWS's quotas.
+/// AWS's quotas on scaling policies and their steps.
 const POLICIES_MAX: usize = 50;
 const STEPS_MAX: usize = 20;
 
@@ -182,7 +182,7 @@ impl Request<'_> {
         self.write(Some(&stored), &target).await
     }
 
-    /// As at AWS, an update keeps what it does not name, but for the start and the end.
+    /// Creates or updates a scheduled action. As at AWS, an update keeps omitted parameters, except the start and end times.
     pub(super) async fn put_schedule(&self) -> Result<Value, Refusal> {
         let name = self.name(&self.input.scheduled_action_name)?;
         let stored = self.target().await?;

@@ -32,7 +32,7 @@ pub struct WithReplicaScaling {
 }
 
 impl WithReplicaScaling {
-    /// All other operations go to `dynamodb`.
+    /// Wraps `dynamodb`, which handles all but the two replica auto scaling operations.
     #[must_use]
     pub fn new(dynamodb: Arc<dyn Service>, scaling: &AutoScalingService) -> WithReplicaScaling {
         WithReplicaScaling {
@@ -126,7 +126,7 @@ async fn settings(
     }))
 }
 
-/// Settings for writes go to every replica, and those for reads to the one that they name.
+/// Updates one replica's auto scaling. Write settings apply to every replica, and read settings to the one that they name.
 async fn update_replica(
     call: &Call,
     region: &ScalingRegion,

@@ -23,7 +23,7 @@ pub struct AutoScalingService {
 }
 
 impl AutoScalingService {
-    /// Also starts a task for each region, which scales its targets.
+    /// Creates the service, and starts a task for each region, which scales its targets.
     #[must_use]
     pub fn start(regions: Arc<[ScalingRegion]>) -> AutoScalingService {
         for own in 0..regions.len() {

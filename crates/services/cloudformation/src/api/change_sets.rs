@@ -16,7 +16,7 @@ use crate::model::{ChangeSet, Definition, Resource, Stack, Status};
 
 /// The most change sets per stack. Beyond it the oldest is deleted, since tools leave an empty one behind at each run.
 const CHANGE_SETS_MAX: usize = 50;
-/// Tools match this exact message.
+/// The status reason of an empty change set. Tools match this exact message.
 const EMPTY: &str = "The submitted information didn't contain changes. Submit different information to create a change set.";
 
 impl Request<'_> {
@@ -145,7 +145,7 @@ impl Request<'_> {
         } else {
             Status::UpdateInProgress
         };
-        // An export may have changed since, and with it the replacements.
+        // Recompute the changes: an imported export may have changed since, and with it which resources are replaced.
         let present = self.changes(&stack, &self.region.definition(&set.id)?.record)?;
         require(present == set.record.changes, || {
             "The change set is obsolete. Create a new one.".into()
@@ -202,7 +202,7 @@ fn is_executed(stack: &Stack, set: &ChangeSet) -> bool {
     stack.operation.change_set.as_ref() == Some(&set.arn)
 }
 
-/// The definition of an executed change set belongs to the stack.
+/// Adds a change set's removal to a transaction. An executed one's definition is kept, because the stack uses it.
 fn without(txn: Txn, stack: &Stack, set: &Stored<ChangeSet>) -> Txn {
     if is_executed(stack, &set.record) {
         txn.remove(set)

@@ -64,7 +64,7 @@ impl Request<'_> {
         self.input.tags.get().map(|tags| tags.0.iter().cloned())
     }
 
-    /// The calls that a stack makes are authorized one by one, later.
+    /// The permissions that the request needs. The calls that a stack makes are authorized one by one, later.
     pub(super) fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
         let action = format!("cloudformation:{}", operation.name());
         let own = match (self.find_stack()?, self.input.stack_name.non_empty()) {

@@ -116,7 +116,7 @@ impl Api for Stacks {
 pub struct CloudFormationService(Stacks);
 
 impl CloudFormationService {
-    /// Also starts each region's jobs.
+    /// Creates the service, and starts each region's stack jobs.
     pub fn start(regions: impl IntoIterator<Item = StackRegion>) -> CloudFormationService {
         let regions = Vec::from_iter(regions.into_iter().map(Arc::new));
         for region in &regions {
@@ -172,7 +172,8 @@ impl Service for CloudFormationService {
         NAME
     }
 
-    /// The forwarded endpoint does not know our stacks, so it gets no call that names one.
+    /// Decides whether a call is served here or forwarded. The forwarded endpoint does not know our stacks, so it gets no call
+    /// that names one.
     fn side(&self, call: &Call) -> Side {
         let Ok(region) = self.0.region(call) else {
             return Side::There;

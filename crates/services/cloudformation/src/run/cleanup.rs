@@ -68,7 +68,7 @@ impl Job<'_> {
         }
     }
 
-    /// Returns the reasons of failures.
+    /// Removes resources in dependency order, and returns the reasons of any failures.
     async fn remove_in_order(
         &self,
         mut left: Vec<Resource>,

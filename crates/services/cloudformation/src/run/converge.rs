@@ -58,7 +58,7 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// The present resource, or a new one in its place.
+    /// Returns the existing resource if it can be updated in place, or else the record of a new one.
     async fn choose(
         &self,
         declared: &Declared,

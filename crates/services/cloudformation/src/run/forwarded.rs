@@ -17,7 +17,7 @@ const READY_WITHIN: Duration = Duration::from_secs(900);
 const ID: &str = "R";
 
 impl Job<'_> {
-    /// A stack's role has permissions for resources, and seldom for CloudFormation.
+    /// A client for the forwarded endpoint. It does not use the stack's role, which seldom has CloudFormation permissions.
     fn other_side(&self) -> Client {
         let mut client = self.client.routed(Route::Forwarded);
         client.actor.role = None;
@@ -34,7 +34,7 @@ impl Job<'_> {
         .await
     }
 
-    /// Its stack, once that is not in progress.
+    /// Describes the resource's stack at the forwarded endpoint, once no operation on it is in progress.
     async fn settled(&self, resource: &Resource) -> Result<Option<Value>> {
         let since = Instant::now();
         while let Some(answer) = self.ask("DescribeStacks", resource).await?
@@ -136,7 +136,7 @@ impl Job<'_> {
 
 fn template(declared: &Declared, resource: &Resource) -> Value {
     let mut properties = resource.deployed.properties.clone();
-    // moto would rename it at each update.
+    // Give the function a fixed name: moto would otherwise rename it at each update.
     if declared.kind == "AWS::Lambda::Function" && properties["FunctionName"].is_null() {
         properties["FunctionName"] = json!(resource.identity.name);
     }

@@ -174,7 +174,7 @@ impl Job<'_> {
         require_success(child.stack())
     }
 
-    /// A retained stack becomes a root.
+    /// Detaches a retained nested stack, which becomes a root stack.
     pub(super) async fn release_nested(&self, resource: &Resource) -> Result<()> {
         let Some(mut child) = self.child(resource)? else {
             return Ok(());

@@ -16,7 +16,7 @@ use crate::error::{Failure, Result, failed};
 use crate::model::Resource;
 use crate::references::{generate_secret, resolve};
 
-/// A restore or a new index may take hours.
+/// The timeout for a resource to become ready. A restore or a new index may take hours.
 const READY_WITHIN: Duration = Duration::from_secs(36 * 3_600);
 /// How long a call is retried while its resource is busy.
 const BUSY_MAX: Duration = Duration::from_secs(60);
@@ -55,7 +55,8 @@ impl Job<'_> {
         resource: &mut Resource,
     ) -> Result<()> {
         self.resume(own, resource).await?;
-        // Once only: if the reference changed later, the stack would delete somebody else's resource.
+        // Resolve a dynamic reference in the name only once: if its value changed later, the stack would delete somebody else's
+        // resource.
         if let Value::String(name) = resolve(&self.client, &json!(resource.identity.name)).await? {
             resource.identity.name = name;
         }
@@ -146,7 +147,7 @@ impl Job<'_> {
         }
         match self.describe(own, resource).await? {
             None if is_readable => return Ok(()),
-            // The API would refuse only the last call, when the replicas are gone.
+            // Check deletion protection first: the API would refuse only the last call, after the replicas are gone.
             Some(found) if found["DeletionProtectionEnabled"] == true => {
                 return Err(failed("The table is protected against deletion."));
             }
@@ -194,7 +195,7 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// None if it does not exist, or cannot be read.
+    /// Describes the resource; none if it does not exist or cannot be read.
     pub(super) async fn describe(
         &self,
         own: &ResourceType,
@@ -307,7 +308,7 @@ impl Job<'_> {
         Ok(self.save(resource).await?)
     }
 
-    /// Sets `is_repeated` once an attempt may have taken effect.
+    /// Sends a request, with retries. Sets `is_repeated` once an attempt may have taken effect.
     async fn send(&self, request: &Request, is_repeated: &mut bool) -> Result<Value> {
         let since = Instant::now();
         loop {
@@ -365,7 +366,7 @@ impl Job<'_> {
     }
 }
 
-/// A managed policy has at most five versions, and only one when it is deleted.
+/// Deletes an IAM policy's old versions. A managed policy has at most five versions, and only one when it is deleted.
 async fn delete_old_versions(client: &Client, arn: &Value) -> Result<()> {
     let all = client
         .call("iam", "ListPolicyVersions", &json!({ "PolicyArn": arn }))

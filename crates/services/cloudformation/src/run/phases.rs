@@ -16,7 +16,7 @@ fn discard<R: Record>(txn: Txn, records: impl IntoIterator<Item = Stored<R>>) ->
 }
 
 impl Job<'_> {
-    /// Boxed, because nested stacks recurse.
+    /// Advances the stack through its statuses. Boxed, because nested stacks recurse.
     pub(super) fn run_until(
         &mut self,
         stops: fn(Status) -> bool,
@@ -121,7 +121,8 @@ impl Job<'_> {
         ))
     }
 
-    /// A deleted stack keeps only its events, until enough others were deleted after it.
+    /// The transaction that removes a deleted stack's records. A deleted stack keeps only its events, until enough others were
+    /// deleted after it.
     fn forget(&mut self) -> Result<Txn, CatalogError> {
         let view = self.region.view();
         let stack = &mut self.stored.record;

@@ -10,7 +10,8 @@ use super::job::Job;
 use crate::error::{Result, failed};
 use crate::model::{Resource, STACK_TYPE};
 
-/// The forwarded endpoint cannot see our resources, so it would only pretend to create these.
+/// Resource types that are never forwarded. The forwarded endpoint cannot see our resources, so it would only pretend to create
+/// these.
 const NEVER_FORWARDED: [&str; 5] = [
     "AWS::DynamoDB::",
     "AWS::ElastiCache::",
@@ -26,7 +27,7 @@ pub(super) enum Provider {
     Own(&'static ResourceType),
     Nested,
     SecretAttachment,
-    /// It is only an entry in its stack, at AWS too.
+    /// The resource is only an entry in its stack, as at AWS.
     Inert,
     Other,
 }

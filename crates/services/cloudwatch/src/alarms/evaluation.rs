@@ -18,7 +18,7 @@ const POLL_EVERY: Duration = Duration::from_secs(1);
 /// A state that a user has set lasts at least so long, so that experiments and scaling policies see it.
 const SET_FOR_MS: u64 = 10_000;
 
-/// Evaluates until the future is dropped.
+/// Evaluates the region's alarms until the future is dropped.
 pub(crate) async fn evaluate(region: Arc<WatchRegion>) {
     let view = region.catalog.view();
     let mut seen = None;
@@ -52,14 +52,14 @@ pub(crate) async fn evaluate(region: Arc<WatchRegion>) {
     }
 }
 
-/// Returns when the alarm is due again.
+/// Evaluates one alarm, and returns the time of its next evaluation.
 async fn evaluate_one(
     region: &WatchRegion,
     stored: &Stored<Alarm>,
     now_s: u64,
 ) -> Result<u64, Refusal> {
     let alarm = &stored.record;
-    // Its StateReason says why it is not evaluated.
+    // Skip an unsupported alarm: its StateReason already says why it is not evaluated.
     let Ok((rule, plan)) = Rule::of(&alarm.settings) else {
         return Ok(u64::MAX);
     };
@@ -95,7 +95,8 @@ async fn evaluate_one(
     Ok(sliding_end_s + step_s)
 }
 
-/// No samples at all are missing data, which has a setting of its own.
+/// Whether a percentile alarm has too few samples to evaluate. No samples at all count as missing data, which has its own
+/// setting.
 async fn has_too_few_samples(
     region: &WatchRegion,
     alarm: &Alarm,
@@ -127,7 +128,7 @@ fn decide_state(
     periods: &[Option<f64>],
     now: UnixMillis,
 ) -> Option<(AlarmState, String)> {
-    // Tests stop experiments with alarms that have no data, so only data overrules a user.
+    // Only real data overrides a state that a user has set: tests use alarms without data to stop experiments.
     let is_set = !alarm.is_measured && alarm.state != AlarmState::InsufficientData;
     let stays = is_set
         && (periods.iter().all(Option::is_none) || now.millis_since(alarm.state_at) < SET_FOR_MS);

@@ -93,7 +93,7 @@ pub(crate) async fn change_state(
     Ok(())
 }
 
-/// The actions of its state. Scaling policies are left out: they watch their alarms themselves.
+/// The actions for the alarm's current state. Scaling policies are left out: they watch their alarms themselves.
 fn actions(alarm: &Alarm) -> impl Iterator<Item = &str> {
     let list = match alarm.state {
         AlarmState::Ok => "OKActions",
@@ -173,7 +173,7 @@ fn lower_dimensions(metric: &mut Value) {
     }
 }
 
-/// The subject of such a message. SNS takes less than 100 characters of ASCII.
+/// The subject of an alarm's SNS message. SNS takes less than 100 characters of ASCII.
 pub fn subject_of(message: &str) -> Option<String> {
     let message: Value = serde_json::from_str(message).ok()?;
     let name = message["AlarmName"]
@@ -199,7 +199,7 @@ pub(crate) async fn deliver(region: Arc<WatchRegion>) {
 }
 
 async fn deliver_due(region: &WatchRegion) -> Result<(), CatalogError> {
-    // Only the oldest of each alarm and action, so that an OK never overtakes its ALARM.
+    // Deliver only the oldest notice of each alarm and action, so that an OK never overtakes its ALARM.
     let mut oldest = BTreeMap::new();
     for stored in region.catalog.view().list::<Notice>()? {
         oldest

@@ -23,7 +23,7 @@ pub(crate) struct Alarm {
     pub(crate) state: AlarmState,
     pub(crate) reason: String,
     pub(crate) state_at: UnixMillis,
-    /// Whether an evaluation gave it its state, and not a user.
+    /// Whether the alarm's state comes from an evaluation, rather than from a user.
     #[serde(default)]
     pub(crate) is_measured: bool,
 }

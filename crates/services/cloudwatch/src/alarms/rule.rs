@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::alarms::record::AlarmState;
 use crate::query::{MetricStat, Plan, Query};
 
-/// AWS's bound.
+/// AWS's limit on the time span that an alarm evaluates.
 const LOOK_BACK_S_MAX: u64 = 7 * 86_400;
 /// AWS's "evaluation range": so many older periods stand in for missing ones.
 const SPARE_PERIODS: u64 = 2;
@@ -41,7 +41,7 @@ fn read<T: DeserializeOwned>(value: &Value) -> Result<T, Refusal> {
 }
 
 impl Rule {
-    /// The error says why an alarm cannot be evaluated.
+    /// Parses an alarm's settings into its rule and its query plan. The error says why an alarm cannot be evaluated.
     pub(crate) fn of(settings: &Value) -> Result<(Rule, Plan), Refusal> {
         require(settings["ThresholdMetricId"].is_null(), || {
             "Anomaly detection is not offered.".into()
@@ -123,7 +123,8 @@ impl Rule {
             _ if breaching < values.len() => AlarmState::Ok,
             "ignore" => return None,
             _ if values.is_empty() => AlarmState::InsufficientData,
-            // Nothing but breaches and gaps. AWS waits, in case the next datapoint is good.
+            // The periods hold only breaches and gaps. AWS alarms only once the breach is old enough, in case the next datapoint
+            // is good.
             _ if is_old_breach => AlarmState::Alarm,
             _ => return None,
         };

@@ -49,7 +49,8 @@ pub(super) fn is_warming_up(settings: &Value, age_minutes: u64, periods: &[Optio
         && (warm_up["OnlyStartEvaluatingAfterWarmUpPeriodEnds"] == true || !is_filled)
 }
 
-/// With fewer samples the alarm keeps its state. Source: "Percentile-based alarms and low data samples" in CloudWatch's guide.
+/// The minimum sample count of a percentile alarm, below which it keeps its state. Source: "Percentile-based alarms and low data
+/// samples" in CloudWatch's guide.
 pub(super) fn samples_min(settings: &Value) -> Option<f64> {
     let percent: f64 = settings["ExtendedStatistic"]
         .as_str()?

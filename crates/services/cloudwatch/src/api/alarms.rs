@@ -11,10 +11,10 @@ use crate::alarms::{Alarm, AlarmHistory, AlarmState, Rule, change_state};
 use crate::api::request::Request;
 use crate::query::MetricShape;
 
-/// Every process of a region holds a copy of the catalog.
+/// The most alarms in a region. Every process of a region holds a copy of the catalog.
 const ALARMS_MAX: usize = 500;
 const SETTINGS_BYTES_MAX: usize = 8 << 10;
-/// AWS's bounds.
+/// AWS's limits on alarm names, state reasons and page sizes.
 const NAME_CHARS_MAX: usize = 255;
 const REASON_CHARS_MAX: usize = 1_023;
 const PAGE_ITEMS_MAX: u64 = 100;
@@ -23,7 +23,7 @@ const UNCHECKED: &str = "Unchecked: Initial alarm creation";
 const ACTIONS: [&str; 3] = ["AlarmActions", "InsufficientDataActions", "OKActions"];
 
 impl Request<'_> {
-    /// An alarm that exists keeps its state and its tags, as at AWS.
+    /// Creates or updates an alarm. An alarm that exists keeps its state and its tags, as at AWS.
     pub(super) async fn put(&self) -> Result<Value, Refusal> {
         let name = self.input.alarm_name.required()?.clone();
         require((1..=NAME_CHARS_MAX).contains(&name.chars().count()), || {
@@ -155,7 +155,7 @@ impl Request<'_> {
         Ok(json!({ "MetricAlarms": page, "CompositeAlarms": [], "NextToken": next }))
     }
 
-    /// No alarm here has a parent, a child or a contributor.
+    /// Whether the request's filters can match metric alarms. No alarm here has a parent, a child or a contributor.
     fn wants_metric_alarms(&self) -> bool {
         let input = self.input;
         let types = input.alarm_types.items();
@@ -259,7 +259,7 @@ impl Request<'_> {
         Ok(json!({}))
     }
 
-    /// Names that do not exist are skipped, as at AWS.
+    /// The alarms that the request names. Names that do not exist are skipped, as at AWS.
     async fn named(&self) -> Result<Vec<Stored<Alarm>>, Refusal> {
         let names = self.input.alarm_names.required()?;
         let mut all = self.region.catalog.list::<Alarm>().await?;

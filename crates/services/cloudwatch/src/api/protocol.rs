@@ -63,7 +63,7 @@ pub(super) fn to_elements(answer: &Value) -> Vec<Element> {
         .collect()
 }
 
-/// `field` is the name of the list for its members, and otherwise the element's own.
+/// Converts a JSON value to an XML element. `field` is the list's name for a list item, and otherwise the element's name.
 fn element(name: &str, field: &str, value: &Value) -> Element {
     let own = name.to_owned();
     match value {

@@ -12,14 +12,14 @@ use crate::query::MetricShape;
 use crate::refusal::invalid_combination;
 use crate::refusal::invalid_value;
 
-/// AWS's bounds.
+/// AWS's limits on a `PutMetricData` request.
 const DATA_MAX: usize = 1_000;
 const VALUES_MAX: usize = 150;
 const DIMENSIONS_MAX: usize = 30;
 const PAST_S_MAX: u64 = 14 * 86_400;
 const FUTURE_S_MAX: u64 = 2 * 3_600;
 const MAGNITUDE_MAX: f64 = 2.348e108;
-/// The names of all metrics are held in memory.
+/// The size limit of a metric's dimensions. The names of all metrics are held in memory.
 const DIMENSION_BYTES_MAX: usize = 2_048;
 #[rustfmt::skip]
 const UNITS: &[&str] = &[

@@ -13,7 +13,7 @@ use crate::query::{Line, MetricShape, Plan, Query, Statistic, by_period, check_p
 use crate::refusal::invalid_combination;
 use crate::refusal::invalid_value;
 
-/// AWS's bounds.
+/// AWS's limits on listing and reading metrics.
 const LISTED_MAX: u64 = 500;
 const STATISTICS_MAX: u64 = 1_440;
 const DATAPOINTS_MAX: usize = 100_800;
@@ -45,7 +45,7 @@ impl Request<'_> {
         Ok(json!({ "Metrics": page, "NextToken": next }))
     }
 
-    /// As at AWS, the start is rounded down to a minute, or to a shorter period.
+    /// The request's time range. As at AWS, the start is rounded down to a minute, or to a shorter period.
     fn span_s(&self, period_s: u64) -> Result<Range<u64>, Refusal> {
         let (&start, &end) = (
             self.input.start_time.required()?,

@@ -33,7 +33,7 @@ pub struct CloudWatchService {
 }
 
 impl CloudWatchService {
-    /// Also starts the tasks that evaluate each region's alarms, and carry out their actions.
+    /// Creates the service, and starts the tasks that evaluate each region's alarms, and carry out their actions.
     #[must_use]
     pub fn start(regions: Vec<Arc<WatchRegion>>) -> CloudWatchService {
         for region in &regions {
@@ -68,7 +68,7 @@ fn protocol_of(call: &Call) -> Protocol {
     Protocol::of("monitoring", &call.target, &call.headers)
 }
 
-/// SDKs compress a large `PutMetricData`.
+/// The decompressed request body. SDKs compress a large `PutMetricData`.
 fn unpacked(call: &Call) -> Result<Bytes, Refusal> {
     if call
         .headers

@@ -64,7 +64,7 @@ impl MetricHistory {
         }
     }
 
-    /// Returns the metrics that were refused.
+    /// Sends a recorder's samples to the voters, and returns the metrics that they refused.
     async fn send(&self, recorder: &Recorder) -> Result<BTreeSet<Metric>, Refusal> {
         let batch = Arc::new(recorder.unstored());
         if batch.0.is_empty() {
@@ -131,7 +131,7 @@ impl MetricHistory {
         Ok(all)
     }
 
-    /// The answers of a majority. The other calls go on.
+    /// Sends an RPC to all voters, and returns once a majority has replied. The remaining calls continue.
     async fn ask<Q, A>(&self, method: &'static str, question: Arc<Q>) -> Result<Vec<A>, Refusal>
     where
         Q: Serialize + Send + Sync + 'static,

@@ -20,7 +20,7 @@ const BUCKETS: u32 = 32;
 /// The kind of the frame that repeats the newest points of each series.
 pub(super) const NEWEST: u8 = 254;
 const APPENDED: u8 = 255;
-/// Every query unpacks the appended frames.
+/// The most appended frames before compaction. Every query unpacks the appended frames.
 const APPENDED_MAX: usize = 64;
 
 pub(super) struct HourFile {
@@ -129,7 +129,7 @@ impl HourFile {
             .count()
     }
 
-    /// Returns once the batch is on disk.
+    /// Appends a batch, and returns once it is on disk.
     pub(super) fn append(self, batch: Batch) -> io::Result<()> {
         if self.appended() >= APPENDED_MAX {
             return self.compact(batch);

@@ -25,7 +25,7 @@ const HOUR: &str = "metrics.hour";
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(20);
 const COMPARE_EVERY_MINUTES: u64 = 10;
 
-/// The keeper of one copy. Cheap to clone.
+/// One voter's replica of the metric history. Cheap to clone.
 #[derive(Clone)]
 pub struct MetricReplica(Arc<Store>);
 

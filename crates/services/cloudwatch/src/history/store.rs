@@ -14,7 +14,7 @@ pub(super) const HOUR_S: u64 = 3_600;
 pub(crate) const KEPT_S: u64 = 15 * 24 * HOUR_S;
 /// The size limit of the history. Beyond it, the oldest hours are deleted early.
 const BYTES_MAX: u64 = 1 << 30;
-/// Beyond these, users' own metrics are refused.
+/// The limits on an hour's file size and on the number of series, beyond which custom metrics are refused.
 const HOUR_BYTES_MAX: u64 = 4 << 20;
 const SERIES_MAX: usize = 50_000;
 /// Points in one answer.
@@ -37,7 +37,7 @@ fn note_newest(newest: &mut Batch, batch: &Batch) {
 }
 
 impl Store {
-    /// Touches nothing, so that a node starts without waiting for its metrics.
+    /// Creates the store without any I/O, so that a node starts without waiting for its metrics.
     pub(super) fn new(folder: PathBuf) -> Store {
         Store {
             folder,

@@ -1,6 +1,6 @@
 //! The grammar of metric math. Pure.
 
-/// AWS's bound.
+/// AWS's limit on an expression's length.
 const CHARS_MAX: usize = 2_048;
 const DEPTH_MAX: usize = 64;
 
@@ -23,7 +23,7 @@ pub(super) enum Expression {
     Id(String),
     List(Vec<Expression>),
     Call(String, Vec<Expression>),
-    /// Operators of one level, from left to right. A long sum is no deep tree.
+    /// Operators of equal precedence, applied from left to right. The list is flat, so that a long sum causes no deep recursion.
     Chain(Box<Expression>, Vec<(&'static str, Expression)>),
 }
 

@@ -46,7 +46,7 @@ impl Line {
         )
     }
 
-    /// `change` gets the differences in value and in time to the point before.
+    /// Maps each point through `change`, which gets the differences in value and in time from the previous point.
     fn steps(&self, change: fn(f64, f64) -> f64) -> Line {
         let pairs = self.points.iter().zip(self.points.iter().skip(1));
         self.with(pairs.map(|((since, before), (at, value))| {
@@ -256,7 +256,7 @@ fn pick(name: &str, mut lines: Vec<Line>, arguments: &[Value], period_s: u64) ->
     ))
 }
 
-/// None if there is no such function for such arguments.
+/// Evaluates a metric math function. None if there is no such function for such arguments.
 pub(super) fn call(
     name: &str,
     arguments: &[Value],

@@ -15,7 +15,7 @@ use crate::query::shapes::Query;
 use crate::query::statistic::Statistic;
 use crate::refusal::invalid_combination;
 
-/// AWS's bounds.
+/// AWS's limits on the number of queries and of search results.
 const QUERIES_MAX: usize = 500;
 const FOUND_MAX: usize = 500;
 /// Points that all steps of one call may make: a hundred times AWS's largest answer.
@@ -25,7 +25,7 @@ const READ_S_MAX: u64 = 400_000;
 
 pub(crate) struct Plan {
     queries: Vec<Query>,
-    /// By the id of a query, or by the key of a search.
+    /// The data sources, by query id or search key.
     sources: BTreeMap<String, Source>,
     /// The expressions, in dependency order.
     expressions: Vec<(String, Expression)>,
@@ -281,7 +281,7 @@ impl<'a> Sheet<'a> {
     }
 
     fn spend(&mut self, lines: usize) -> Result<(), String> {
-        // A line's label and metric weigh as much as some dozen points.
+        // For the work limit, a series' label and metric count as a few dozen points.
         let points = (self.span_s.end - self.span_s.start) / self.plan.period_s + 64;
         self.work = self
             .work

@@ -11,7 +11,7 @@ use crate::refusal::invalid_value;
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct Dimension {
     pub(crate) name: String,
-    /// Only a filter has none.
+    /// The dimension's value. Only a filter may omit it.
     pub(crate) value: Option<String>,
 }
 
@@ -73,7 +73,7 @@ impl MetricShape {
         subject.metric(&self.metric_name)
     }
 
-    /// As a filter: parts that are left out match everything.
+    /// Whether a metric matches this filter. Omitted parts match everything.
     pub(crate) fn admits(&self, metric: &Metric) -> bool {
         let has = |wanted: &Dimension| {
             metric

@@ -8,11 +8,11 @@ const STEADY_ROUNDS: u32 = 6;
 /// The other voters' state in one round of the health check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Peers {
-    /// None answered.
+    /// No other voter answered.
     Silent,
-    /// They have a quorum of their own, and had no outage.
+    /// The other voters have a quorum of their own, and had no outage.
     Steady,
-    /// They may need this node.
+    /// The other voters may need this node for a quorum.
     Unsteady,
 }
 
@@ -21,7 +21,7 @@ pub(super) enum Peers {
 pub(super) enum Link {
     #[default]
     Usable,
-    /// It is down again, or the other hosts are.
+    /// This host's link is down again, or the other hosts are down.
     Suspect,
     /// The others have confirmed that the outages were this host's.
     Flapping,

@@ -9,11 +9,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::net::TcpStream;
 
-/// A call that lost a packet takes longer: Linux retransmits after 200 ms at the earliest.
+/// A call slower than this may have lost a packet: Linux retransmits after 200 ms at the earliest.
 pub(super) const RETRANSMITTED_AFTER: Duration = Duration::from_millis(200);
-/// A lost SYN is sent again only after a second.
+/// The timeout of a test handshake. A lost SYN is sent again only after a second.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(450);
-/// Together they find 30 % of loss in 99 of 100 bursts, and 2 % in one.
+/// The handshakes in one burst. With the threshold below, 30% packet loss is detected in 99 of 100 bursts, and 2% in one.
 const HANDSHAKES: usize = 24;
 const LOST_MIN: usize = 3;
 

@@ -27,13 +27,13 @@ pub(super) enum Fault {
     Flapping,
 }
 
-/// A node's session at its last round.
+/// The state of a node's lease at its last health check round.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Standing {
     #[default]
     Lapsed,
     Held,
-    /// Another voter holds its lease too.
+    /// This node and another voter both hold their leases.
     HeldWithPeer,
     /// This node and another voter hold their leases, and this node has not been isolated recently.
     Steady,
@@ -51,7 +51,7 @@ pub(super) struct PeerProbe {
     pub(super) large_call_passed: bool,
     /// Whether it said that it cannot connect to this node.
     pub(super) cannot_connect: bool,
-    /// None without an answer.
+    /// The lease state that the peer reported; none without an answer.
     pub(super) standing: Option<Standing>,
 }
 
@@ -66,7 +66,7 @@ pub(super) fn decide_fault(local: Option<Fault>, peers: &[PeerProbe]) -> Option<
     if local.is_some() && all(|peer| peer.has_local_fault == Some(false)) {
         return local;
     }
-    // Such a host rarely has all answers within one round.
+    // A host that loses packets rarely gets all replies within one round, so use each peer's latest reply.
     if local == Some(Fault::LosesPackets) {
         return local.filter(|_| all(|peer| peer.was_sound));
     }
@@ -77,8 +77,8 @@ pub(super) fn decide_fault(local: Option<Fault>, peers: &[PeerProbe]) -> Option<
         .then_some(Fault::LosesLargePackets)
 }
 
-/// Whether a link to this node is cut, and the region goes on without it. Some of its engines' peers still hear them, and would not
-/// take over.
+/// Whether a link to this node is cut, and the region goes on without it. Its engines would not fail over by themselves, as some
+/// of their peers still hear them.
 pub(super) fn is_cut_off(own: Standing, peers: &[PeerProbe]) -> bool {
     own == Standing::Lapsed
         && peers.iter().any(|peer| peer.has_local_fault.is_none())

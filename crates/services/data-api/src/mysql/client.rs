@@ -36,7 +36,7 @@ async fn dial(login: &Login) -> Result<Conn, Refusal> {
         .prefer_socket(false)
         .client_found_rows(true)
         .max_allowed_packet(Some(READ_BYTES_MAX))
-        // A parameter group may have switched autocommit off, and the reset would then undo an acknowledged write.
+        // Force autocommit on: a parameter group may have disabled it, and a session reset would then undo an acknowledged write.
         .setup(vec![format!(
             "SET NAMES utf8mb4, autocommit = 1, wait_timeout = {ENGINE_IDLE_S}"
         )])
@@ -54,7 +54,7 @@ pub(crate) async fn connect(login: &Login) -> Result<Box<dyn Session>, Refusal> 
     }))
 }
 
-/// Clients read the code and the state from the end of the message.
+/// Converts a MySQL error. Clients parse the error code and the SQLSTATE from the end of the message.
 fn refusal(error: Error) -> Refusal {
     match error {
         Error::Server(error) => {
@@ -62,7 +62,8 @@ fn refusal(error: Error) -> Refusal {
                 "{}; Error code: {}; SQLState: {}",
                 error.message, error.code, error.state
             );
-            // The engine has rolled back, and a later commit would report success for the rest.
+            // A deadlock ends the transaction: the engine has rolled back, and a later commit would report success for the
+            // remaining statements.
             if error.code == DEADLOCK {
                 Refusal::Ended(message)
             } else {
@@ -70,13 +71,13 @@ fn refusal(error: Error) -> Refusal {
             }
         }
 
-        // The driver has no type for this.
+        // Match the message: the driver has no error type for an oversized packet.
         other if other.to_string().contains("max_allowed_packet") => Refusal::too_large(),
         other => Refusal::lost(&other),
     }
 }
 
-/// The first result. A procedure may have more, and an error among them.
+/// Reads the first result set. A procedure may return more, and an error among them.
 async fn read(mut result: QueryResult<'_, 'static, impl Protocol>) -> Result<Records, Refusal> {
     let mut records = Records::default();
     records.columns = result.columns_ref().iter().map(column).collect();
@@ -104,7 +105,7 @@ impl Mysql {
     ) -> Result<Records, Refusal> {
         let sql = statement.text.as_str();
         match self.connection.prep(sql).await {
-            // The driver would close the connection over this.
+            // Check the parameter count here: the driver would close the connection on a mismatch.
             Ok(prepared) if prepared.params().len() != parameters.len() => {
                 Err(Refusal::positional())
             }
@@ -122,7 +123,8 @@ impl Mysql {
                 )
                 .await
             }
-            // Such as CREATE TRIGGER. The engine has parsed it as one statement.
+            // Some statements, such as CREATE TRIGGER, cannot be prepared. The engine has already parsed the text as a single
+            // statement.
             Err(Error::Server(error)) if error.code == NOT_PREPARABLE && parameters.is_empty() => {
                 read(self.connection.query_iter(sql).await.map_err(refusal)?).await
             }
@@ -164,7 +166,8 @@ impl Session for Mysql {
             result,
             Err(Refusal::Database(_) | Refusal::Invalid(_) | Refusal::BadRequest(_))
         ) {
-            // An error has no status. Which errors roll back depends on the engine, its version and its parameters.
+            // Ping to get the transaction status, which an error packet lacks. Which errors roll back depends on the engine, its
+            // version and its parameters.
             self.connection
                 .ping()
                 .await
@@ -182,7 +185,7 @@ impl Session for Mysql {
 
     async fn step(&mut self, step: Step) -> Result<(), Refusal> {
         let sql = match step {
-            // Unlike BEGIN, it also covers the statements after an implicit commit.
+            // Unlike BEGIN, disabling autocommit also covers the statements after an implicit commit.
             Step::Begin => "SET autocommit = 0",
             Step::Commit => "COMMIT",
             Step::Rollback => "ROLLBACK",

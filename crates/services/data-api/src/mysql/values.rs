@@ -10,7 +10,7 @@ use crate::request::Given;
 
 const BINARY_CHARSET: u16 = 63;
 
-/// The engine converts strings by itself, so hints change nothing.
+/// Converts a parameter to a MySQL value. Type hints are ignored, because the engine converts strings by itself.
 pub(super) fn value(given: &Given, expected: Option<&mysql_async::Column>) -> Value {
     // MySQL expects a DATETIME in `CAST(? AS TIME)`, and would read 01:02:03 as a date.
     if let (Given::Text(text), Some(T::MYSQL_TYPE_DATETIME)) =

@@ -26,7 +26,8 @@ use crate::refusal::Refusal;
 use crate::request::Parameter;
 use crate::session::{ENGINE_IDLE_S, Login, Session, Step};
 
-/// DISCARD ALL would also remove the driver's own statements. ROLLBACK alone would log a warning.
+/// The SQL that resets a session for reuse. DISCARD ALL would also remove the driver's own statements. ROLLBACK alone would log a
+/// warning.
 const RESET: &str = "BEGIN; ROLLBACK; CLOSE ALL; SET SESSION AUTHORIZATION DEFAULT; RESET ALL; UNLISTEN *; \
     SELECT pg_catalog.pg_advisory_unlock_all(); DISCARD TEMP; DISCARD SEQUENCES";
 
@@ -93,7 +94,7 @@ pub(crate) async fn connect(login: &Login) -> Result<Box<dyn Session>, Refusal> 
     Ok(Box::new(Postgres { client, meter }))
 }
 
-/// Clients read the position and the state from the end of the message.
+/// Converts a PostgreSQL error. Clients parse the position and the SQLSTATE from the end of the message.
 fn refusal(error: &tokio_postgres::Error) -> Refusal {
     let Some(error) = error.as_db_error() else {
         return Refusal::lost(error);

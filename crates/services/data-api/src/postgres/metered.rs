@@ -1,4 +1,4 @@
-//! A socket that counts the bytes it reads. The driver would take in a row of a gigabyte.
+//! A socket that counts the bytes it reads, to limit them: the driver alone would buffer even a gigabyte row.
 
 use std::io;
 use std::pin::Pin;

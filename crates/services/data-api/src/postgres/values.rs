@@ -17,7 +17,7 @@ type Coded<T> = Result<T, Box<dyn Error + Send + Sync>>;
 
 const DAY_MICROS: i64 = 86_400_000_000;
 
-/// As at AWS, a string without a hint is text, and needs a cast to become anything else.
+/// A parameter's PostgreSQL type. As at AWS, a string without a hint is text, and needs a cast to become anything else.
 pub(super) fn type_of(parameter: &Parameter) -> Type {
     match (&parameter.value, parameter.type_hint) {
         (Given::Boolean(_), _) => Type::BOOL,
@@ -219,7 +219,8 @@ fn timestamp(micros: i64, format: &str) -> Coded<String> {
     })
 }
 
-/// Groups of four digits. `weight` is the position of the last group before the point.
+/// Formats a binary NUMERIC, which consists of groups of four digits. `weight` is the position of the last group before the
+/// point.
 fn numeric(mut raw: &[u8]) -> Coded<String> {
     let _count = raw.try_get_u16()?;
     let weight = i32::from(raw.try_get_i16()?);

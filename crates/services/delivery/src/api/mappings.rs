@@ -13,7 +13,7 @@ use super::settings::{apply, sending_action, shown};
 use crate::model::{Checkpoint, Mapping};
 
 const MAPPINGS_MAX: usize = 1_000;
-/// Tells our mappings from the forwarded endpoint's, also on a gateway whose view is behind.
+/// The UUID prefix that distinguishes our mappings from the forwarded endpoint's, also on a gateway whose view is behind.
 const UUID_PREFIX: &str = "0ddb0ddb";
 
 pub(super) struct Request<'a> {
@@ -80,7 +80,8 @@ impl Request<'_> {
         Ok(mapping)
     }
 
-    /// AWS reads the stream with the function's role, which only the other side knows. So the caller must be allowed the whole flow.
+    /// The permissions that the request needs. AWS reads the stream with the function's role, which only the forwarded endpoint
+    /// knows. So the caller must have the permissions for the whole flow.
     pub(super) async fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
         let before = self
             .catalog

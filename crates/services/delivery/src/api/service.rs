@@ -19,7 +19,7 @@ use crate::region::DeliveryRegion;
 pub struct MappingService(Vec<Arc<DeliveryRegion>>);
 
 impl MappingService {
-    /// Also starts each region's feeds.
+    /// Creates the service, and starts each region's delivery jobs.
     pub fn start(regions: impl IntoIterator<Item = DeliveryRegion>) -> MappingService {
         let regions = Vec::from_iter(regions.into_iter().map(Arc::new));
         for region in &regions {

@@ -14,7 +14,7 @@ const FILTERS_MAX: usize = 10;
 const PATTERN_BYTES_MAX: usize = 4_096;
 const ITEM_FAILURES: &str = "ReportBatchItemFailures";
 
-/// The action that a destination for failures takes.
+/// The IAM action for sending to an on-failure destination.
 pub(super) fn sending_action(arn: &str) -> Option<&'static str> {
     ["sqs:SendMessage", "sns:Publish", "s3:PutObject"]
         .into_iter()

@@ -18,11 +18,11 @@ pub(crate) struct Context<'a> {
     pub(crate) account: &'a AccountId,
     /// The operation's name, as in `PutItem`.
     pub(crate) operation: &'a str,
-    /// Its headers and its key.
+    /// The HTTP call, with its headers and its access key.
     pub(crate) call: &'a Call,
     /// The objects that the caller may import; none if it may import all.
     pub(crate) scope: Option<&'a Scope>,
-    /// The first table whose items it is about, for metrics.
+    /// The first table whose items the request accesses, for metrics.
     pub(crate) first_table: &'a OnceLock<TableNumber>,
 }
 

@@ -124,7 +124,7 @@ impl ApiError {
         ))
     }
 
-    /// Things that a global table in strong mode cannot have.
+    /// The error for a feature that a strongly consistent global table does not support.
     pub(crate) fn not_in_strong_mode(things: &str) -> ApiError {
         ApiError::validation(format!(
             "{things} are not supported for global tables with MultiRegionConsistency set to STRONG"

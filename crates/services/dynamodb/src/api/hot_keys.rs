@@ -23,7 +23,7 @@ pub(crate) struct Contributor {
 }
 
 impl Contributor {
-    /// A query has no sort key, and counts only for its partition key.
+    /// The key that a request counts for in Contributor Insights. A query has no sort key, and counts only for its partition key.
     pub(crate) fn of<'a>(
         table: &TableRecord,
         index: IndexNumber,
@@ -60,7 +60,7 @@ impl Contributor {
 /// One rule's counts, in thousandths: the frequent-items sketch of Misra and Gries, with the median as its decrement.
 #[derive(Debug, Default)]
 pub struct KeyCounts {
-    /// Of all keys, also the evicted ones.
+    /// The total count of all keys, including evicted ones.
     pub total: u64,
     counts: HashMap<Vec<String>, Count>,
 }

@@ -18,7 +18,7 @@ pub(super) fn record_levels(
     let account = Subject::new(NAMESPACE);
     let partitions = view.table::<PartitionRecord>()?;
     let mut provisioned = Vec::new();
-    // Deleted tables and witnesses have names that no user's table can have.
+    // Skip deleted tables and witnesses, whose internal names are not valid table names.
     for table in view
         .table::<TableRecord>()?
         .iter()

@@ -22,7 +22,7 @@ pub fn table_prefix(access_key: &str) -> Option<String> {
 pub(super) struct Namespace(pub(super) String);
 
 impl Namespace {
-    /// A malformed body stays as it is, for the handler's error.
+    /// Adds the access key's prefix to the table names in a request. A malformed body stays as it is, for the handler's error.
     pub(super) fn request(&self, operation: &str, body: Bytes) -> Bytes {
         let Ok(mut request @ Value::Object(_)) = serde_json::from_slice(&body) else {
             return body;
@@ -35,7 +35,7 @@ impl Namespace {
     }
 
     fn qualify(&self, name: &str) -> String {
-        // A list's page can end at another key's table, whose ARN then comes back.
+        // An ARN may already have a prefix: a list's page can end at another access key's table, whose ARN the client sends back.
         if name
             .split_once(":table/k")
             .and_then(|(_, rest)| rest.split_once('_'))

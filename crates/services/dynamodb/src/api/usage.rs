@@ -39,7 +39,7 @@ type Counted = HashMap<(Of, &'static str), Summary>;
 #[derive(Default)]
 pub struct Usage {
     counted: Mutex<Counted>,
-    /// For Contributor Insights.
+    /// The request counts by key, for Contributor Insights.
     pub hot_keys: HotKeys,
 }
 
@@ -53,7 +53,7 @@ impl Usage {
             .add(&Summary::of(value, 1.0));
     }
 
-    /// `table` is the first one whose items the call was about.
+    /// Counts one API call. `table` is the first table whose items it accessed.
     pub(super) fn count_call(
         &self,
         table: Option<TableNumber>,
@@ -123,7 +123,7 @@ impl Usage {
 
 fn record(recorder: &Recorder, at_s: u64, tables: &[Stored<TableRecord>], counted: &Counted) {
     let mut subjects = BTreeMap::new();
-    // Deleted tables and witnesses have names that no user's table can have.
+    // Skip deleted tables and witnesses, whose internal names are not valid table names.
     for Stored { id, record, .. } in tables.iter().filter(|table| !table.id.contains(':')) {
         let table = Subject::new(NAMESPACE).with("TableName", id);
         let indexes = record.global_indexes.iter().map(|index| {
@@ -148,7 +148,7 @@ fn record(recorder: &Recorder, at_s: u64, tables: &[Stored<TableRecord>], counte
                 set("ProvisionedReadCapacityUnits", throughput.read);
                 set("ProvisionedWriteCapacityUnits", throughput.write);
             }
-            // Auto scaling must be able to tell an idle minute from one that nobody measured.
+            // Report zeros for idle tables: auto scaling must be able to tell an idle minute from one that nobody measured.
             let idle = [READ_UNITS, WRITE_UNITS]
                 .into_iter()
                 .filter(|metric| !counted.contains_key(&(Of::Index(record.number, index), metric)));

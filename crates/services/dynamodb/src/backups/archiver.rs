@@ -28,7 +28,8 @@ const FILE_BYTES_MAX: u64 = 256 << 20;
 
 /// Takes the next step, and notes in the record why it failed.
 pub(super) async fn step(site: &Site, id: &str) -> Result<(), JobError> {
-    // Before the record is read: a region that was put back from a copy ends this backup first, or it would adopt another's log.
+    // Confirm ownership of the archive before reading the record. A region restored from a copy ends this backup first, or it
+    // would continue another history's log.
     let confirmed = async { Ok::<_, JobError>(site.archive()?.owned().await?) }.await;
     let Some(stored) = site.catalog.read::<Backup>(id).await? else {
         return Ok(());

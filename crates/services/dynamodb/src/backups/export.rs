@@ -20,7 +20,7 @@ use crate::backups::reader::BackupReader;
 use crate::backups::site::Site;
 use crate::model::{Export, Tally, Transfer};
 
-/// Lines of one file, which are held in memory.
+/// The size limit of one export file, whose lines are held in memory.
 const FILE_BYTES_MAX: usize = 32 << 20;
 
 pub(super) async fn export(

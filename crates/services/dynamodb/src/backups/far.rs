@@ -23,11 +23,11 @@ pub(crate) const RECOVERY: &str = "dynamodb.recovery";
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Recovery {
     pub(crate) table: TableRecord,
-    /// Its continuous backup, and a timestamp that covers all acknowledged writes.
+    /// The table's continuous backup, and a timestamp that covers all acknowledged writes.
     pub(crate) backup: Option<(Backup, UnixMillis)>,
 }
 
-/// Answers other regions.
+/// Registers the RPC handlers through which other regions find this region's backups.
 pub(crate) fn route(
     catalog: &Catalog,
     calls: Arc<PartitionCalls>,

@@ -24,7 +24,7 @@ type Partitions = Vec<Stored<PartitionRecord>>;
 pub(super) struct Fill<'a> {
     site: &'a Site,
     name: &'a str,
-    /// The table's UUID. Its number changes when it is seeded.
+    /// The table's UUID. Its number changes when it is bulk-loaded.
     table_id: &'a str,
     spec: PartitionSpec,
     items: Unsorted,
@@ -59,7 +59,7 @@ impl<'a> Fill<'a> {
         Ok(self.items.add(item)?)
     }
 
-    /// Returns once the table and its global indexes serve all items.
+    /// Loads the gathered items. Returns once the table and its global indexes serve all items.
     pub(super) async fn finish(self) -> Result<(), JobError> {
         let site = self.site;
         let seeds = self.items.sort()?;

@@ -13,7 +13,7 @@ use crate::model::{Import, Tally, Transfer};
 
 /// Where the logs of imports lie in their bucket. They are never imported.
 const LOGS: &str = "AWSDynamoDB/import-logs/";
-/// Errors beyond these are only counted, as at AWS.
+/// The most import errors that are logged. Further ones are only counted, as at AWS.
 const LOGGED_MAX: u64 = 10_000;
 const MESSAGE_CHARS_MAX: usize = 500;
 

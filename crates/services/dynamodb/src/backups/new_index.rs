@@ -21,7 +21,8 @@ pub(super) async fn step(site: &Site, name: &str, index: IndexNumber) -> Result<
         Ok(true) => return Ok(()),
         Ok(false) => {}
         Err(error @ (JobError::Catalog(_) | JobError::Route(_))) => return Err(error),
-        // The outboxes grow while the job fails, and the logs need no disk space for sorting.
+        // Fall back to a backfill through the Raft logs, which needs no disk space for sorting. Outboxes would grow while this
+        // job retried.
         Err(error) => tracing::warn!(table = name, %error, "an index is filled without seeds"),
     }
     let use_logs = |now: &mut TableRecord| {
@@ -60,7 +61,7 @@ async fn gather(
     table: &Stored<TableRecord>,
     index: IndexNumber,
 ) -> Result<(Seeds, u64), JobError> {
-    // In a task, so that the next page comes while this thread sorts.
+    // Fetch in a separate task, so that the next page arrives while this thread sorts.
     let ask = |row: Vec<u8>| {
         let position = row.first_chunk().map_or(0, |at| u64::from_be_bytes(*at));
         let to = Destination::within(&table.id, &table.record, position);

@@ -35,7 +35,7 @@ pub(crate) async fn present(
     })
 }
 
-/// Brings a backup to a state in which it does not tap its table.
+/// Moves a backup to a state in which it no longer captures its table's changes.
 pub(crate) async fn close(
     catalog: &Catalog,
     backup: &Stored<Backup>,

@@ -29,14 +29,14 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 const STEP_EVERY: Duration = Duration::from_secs(5);
 /// Jobs of one kind that run at once. Restores wait for backups, so the kinds do not share one bound.
 const RUNNING_MAX: usize = 4;
-/// Longer than the stall that may have cost a node its leadership.
+/// The timeout for asking another node about a job. It outlasts a stall that may have cost that node its leadership.
 const ANSWER_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Job {
     /// A continuous backup that has its first base.
     Log(String),
-    /// Any other step of a backup that taps its table.
+    /// Any other step of a backup that captures its table's changes.
     Backup(String),
     Removal(String),
     Restore(String),
@@ -54,7 +54,8 @@ struct Step {
 }
 
 impl Job {
-    /// Jobs compress and decompress files, so each has a thread of its own: the node's threads must stay free to renew leases.
+    /// Starts a job's next step. Jobs compress and decompress files, so each has a thread of its own: the node's threads must
+    /// stay free to renew leases.
     fn begin(self, site: Arc<Site>) -> Step {
         let stop = CancellationToken::new();
         let guard = stop.clone().drop_guard();
@@ -72,7 +73,7 @@ impl Job {
         }
     }
 
-    /// Its name among the nodes, if it fills a table or an index.
+    /// The name by which nodes identify this job, if it fills a table or an index.
     fn fill(&self) -> Option<String> {
         match self {
             Job::Restore(name) => Some(format!("restore/{name}")),

@@ -26,14 +26,14 @@ use crate::model::{
 };
 use crate::routing::RouteError;
 
-/// A node that takes longer over a part is left out, and gets snapshots later.
+/// The timeout for sending one part of a bulk load. A slower node is left out, and gets Raft snapshots later.
 const PART_WAIT: Duration = Duration::from_secs(30);
-/// Bounds the swap's transaction. Larger successors split afterwards.
+/// The most partitions that a bulk load creates, which bounds its catalog transaction. Oversized ones split afterwards.
 const SUCCESSORS_MAX: u64 = 256;
-/// A smaller table goes through the log: each seed costs its nodes a flush and a file.
+/// The minimum size for a bulk load. A smaller table goes through the Raft log, as each seed costs its nodes a flush and a file.
 const SEEDED_BYTES_MIN: u64 = 8 << 20;
 
-/// The subject of a seeding.
+/// The target of a bulk load.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Goal {
     /// A table that is being created, with its indexes. It takes the attempt's number.
@@ -66,7 +66,7 @@ pub(super) fn is_worth_it(site: &Site, table_bytes: u64) -> bool {
     table_bytes >= SEEDED_BYTES_MIN.min(site.split_bytes)
 }
 
-/// Whether none of these nodes runs a release without seeds.
+/// Whether all of these nodes run a release that supports bulk loads.
 pub(super) fn are_taken_by<'n>(
     site: &Site,
     nodes: impl IntoIterator<Item = &'n NodeId>,
@@ -80,7 +80,7 @@ pub(super) fn are_taken_by<'n>(
     Ok(true)
 }
 
-/// Replaces all partitions of the goal by seeded ones.
+/// Replaces all partitions of the table or index with bulk-loaded ones.
 pub(super) async fn seed(
     site: &Site,
     table: &Stored<TableRecord>,
@@ -169,7 +169,8 @@ pub(super) async fn forget_successors(
     Ok(())
 }
 
-/// Names so many new successors in place of any earlier ones, whose seeds the nodes then remove.
+/// Records the numbers of the new partitions to be bulk-loaded. They replace an earlier attempt's, whose data the nodes then
+/// remove.
 async fn name_successors(
     site: &Site,
     old: &mut Stored<PartitionRecord>,
@@ -191,7 +192,8 @@ async fn name_successors(
     Ok(())
 }
 
-/// It begins as the right half of a split does: a replica without the state gets a snapshot, and never the log alone.
+/// The record of a bulk-loaded partition. It begins as the right half of a split does: a replica without the state gets a
+/// snapshot, and never the log alone.
 fn successor(old: &Stored<PartitionRecord>, range: HashRange) -> PartitionRecord {
     PartitionRecord {
         range,
@@ -244,7 +246,7 @@ impl Sender<'_> {
         nodes.filter(|node| !self.left_out.contains_key(node))
     }
 
-    /// Fails unless most of the nodes take it.
+    /// Sends one part of a bulk load to these nodes. Fails unless a majority accepts it.
     async fn send(&mut self, nodes: &[NodeId], seed: &Seed) -> Result<(), JobError> {
         let site = self.site;
         let ask = async |node| (node, ask(site, node, seed).await);

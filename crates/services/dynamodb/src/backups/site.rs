@@ -38,7 +38,7 @@ impl Site {
 }
 
 impl Backup {
-    /// Its folder in the archive. Regions may share an archive: the table's UUID keeps them apart.
+    /// The backup's folder in the archive. Regions may share an archive: the table's UUID keeps them apart.
     pub(super) fn folder(&self) -> String {
         format!("dynamodb/{}/{}", self.table.table_id, self.id())
     }

@@ -12,7 +12,7 @@ use crate::model::{DAY_MS, Filling, TableRecord, TableStatus, Tally, Transfer, W
 /// How long a finished transfer's record is kept, as at AWS.
 const KEPT_MS: u64 = 90 * DAY_MS;
 
-/// Whether it is to be carried out, or forgotten.
+/// Whether an export or import must be run, or its expired record removed.
 pub(super) fn is_due(transfer: &Transfer, now: UnixMillis) -> bool {
     transfer
         .ended
@@ -35,7 +35,7 @@ pub(super) async fn step(site: &Site, id: &str) -> Result<(), JobError> {
         Way::Import(way) => import::import(site, id, transfer, way).await,
     };
     let tally = done.or_else(failed)?;
-    // Bad items leave a table with the others. Any other failure leaves none.
+    // If only some items were invalid, the table stays with the valid ones. After any other failure it is deleted.
     let leaves_table = tally.failure.is_none() || tally.skipped > 0;
     let ended = Transfer {
         ended: Some((UnixMillis::now(), tally)),

@@ -50,7 +50,7 @@ struct Load {
 }
 
 impl Placement {
-    /// These nodes, with what all partitions of the region put on them.
+    /// Creates a placement over these nodes, with the load of the region's existing partitions.
     #[must_use]
     pub fn new<'a>(
         alive: &[NodeId],

@@ -18,18 +18,18 @@ pub(crate) const MOVES_MAX: usize = 16;
 /// Whether a node is there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Presence {
-    /// It renews its session.
+    /// The node renews its session.
     Here,
-    /// It does not renew its session, and may come back.
+    /// The node does not renew its session, and may come back.
     Away,
-    /// It has been away for so long that its replicas go elsewhere.
+    /// The node has been down for so long that its replicas go elsewhere.
     Gone,
 }
 
 /// A registered node, as far as the controller knows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NodeSeen {
-    /// Whether it is there.
+    /// The node's liveness.
     pub presence: Presence,
     /// The id of its data folder; none until it has reported one.
     pub home: Option<HomeId>,
@@ -76,7 +76,7 @@ impl ReplacementFacts<'_> {
         self.nodes.get(node).map_or(Presence::Gone, |n| n.presence)
     }
 
-    /// The folder of a node that is there.
+    /// The data folder id of a live node.
     fn home(&self, node: &NodeId) -> Option<HomeId> {
         let seen = self.nodes.get(node)?;
         seen.home.filter(|_| seen.presence == Presence::Here)
@@ -124,7 +124,7 @@ impl ReplacementFacts<'_> {
             return other.map(Some);
         }
         let home = self.home(&moving.joins)?;
-        // It may have been a voter already: it has to be left out before it begins again.
+        // The target may have been a voter before it lost its data, so it must be removed from the group before it rejoins.
         (home != moving.home).then(|| {
             Some(Move {
                 home,
@@ -134,7 +134,7 @@ impl ReplacementFacts<'_> {
         })
     }
 
-    /// Another node in place of `leaves`.
+    /// Chooses a node to take over the replica on `leaves`.
     fn substitute(
         &self,
         leaves: &NodeId,

@@ -18,7 +18,7 @@ use crate::model::{
 /// The longest polling interval: sessions expire without a notification, and some steps wait for a deadline.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
-/// Deleted tables that stay for their streams. Each keeps its replicas running, and test suites delete thousands.
+/// The most deleted tables that are kept for their streams. Each keeps its replicas running, and test suites delete thousands.
 const DELETED_MAX: usize = 200;
 
 /// The table controller's configuration.
@@ -232,7 +232,8 @@ impl Controller for TableController {
     }
 }
 
-/// The record with the new folder of a node that the region went on without. Its replica is no voter, so it can join at once.
+/// The partition's record with the new data folder id of a node that was declared lost. Its replica is no voter, so it can join
+/// at once.
 fn rehomed(record: &PartitionRecord, nodes: &Nodes) -> Option<PartitionRecord> {
     let mut lost = record
         .joined
@@ -249,7 +250,7 @@ fn rehomed(record: &PartitionRecord, nodes: &Nodes) -> Option<PartitionRecord> {
     Some(record)
 }
 
-/// Whether the table's next step comes by itself.
+/// Whether the table's next step is triggered by time rather than by a catalog change.
 fn waits_for_time(table: &TableRecord) -> bool {
     let switch = table.ttl.as_ref().map(|ttl| ttl.status);
     matches!(switch, Some(TtlStatus::Enabling | TtlStatus::Disabling))
@@ -271,7 +272,7 @@ fn placeable(nodes: &Nodes) -> Vec<NodeId> {
     let lost = nodes
         .iter()
         .filter(|(_, seen)| seen.home == Some(HomeId::LOST));
-    // A partition with two lost founders would never have a quorum.
+    // A partition with two of its initial replicas on lost nodes would never have a quorum.
     let lost_zones: BTreeSet<_> = lost.map(|(node, _)| node.zone()).collect();
     if nodes.values().any(begins) || lost_zones.len() > 1 {
         return Vec::new();

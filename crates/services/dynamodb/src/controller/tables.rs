@@ -54,7 +54,7 @@ impl TableDecision {
         self.changes.is_empty()
     }
 
-    /// Whether it makes partitions, which get numbers.
+    /// Whether the decision creates partitions, which need numbers from the region's counter.
     #[must_use]
     pub fn places(&self) -> bool {
         let mut changes = self.changes.iter();
@@ -147,7 +147,8 @@ struct Step<'a> {
 impl Step<'_> {
     fn take_apart(&mut self, now: UnixMillis) {
         if self.record.global.is_some() {
-            // Its partitions must say that other regions have all of its writes, even if it was only just created.
+            // A global table needs running partitions before its deletion, even if just created: they must confirm that other
+            // regions have all writes.
             self.serves_or_place(IndexNumber::TABLE, &self.table.record.throughput);
             return;
         }
@@ -167,7 +168,8 @@ impl Step<'_> {
         self.changes.extend(all.map(TableChange::RemovePartition));
     }
 
-    /// Readers that lag still get the last changes of a deleted table, until its streams are forgotten.
+    /// Keeps a deleted table's partitions for its streams. Readers that lag still get the last changes of a deleted table, until
+    /// its streams are forgotten.
     fn keep_streams(&mut self, now: UnixMillis) {
         let all = self.partitions.iter().cloned();
         let (own, of_indexes): (Vec<_>, Vec<_>) =

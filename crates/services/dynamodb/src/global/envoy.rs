@@ -1,4 +1,4 @@
-//! Visits the other regions of each global table, while this node's voter leads the catalog.
+//! Gossips with the other regions of each global table, while this node's voter leads the catalog.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 const ROUND_EVERY: Duration = Duration::from_secs(3);
 const ROUND_SOON: Duration = Duration::from_millis(200);
 
-/// Keeps an envoy for each global table, until the future is dropped.
+/// Runs a gossip task for each global table, until the future is dropped.
 pub fn run_envoys(voter: Arc<Replica>, region: Arc<Region>) -> Boxed<'static, ()> {
     Box::pin(async move {
         let view = region.catalog.view();

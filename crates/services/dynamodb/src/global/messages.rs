@@ -21,7 +21,7 @@ pub(super) const ASK: &str = "dynamodb.global.ask";
 pub(crate) struct Polled {
     pub(crate) has_table: bool,
     pub(crate) is_protected: bool,
-    /// The regions that it is linked to.
+    /// The regions that the answering region is linked to.
     pub(crate) neighbours: Vec<String>,
 }
 

@@ -13,7 +13,8 @@ use crate::global::messages::{ASK, Address, AsJson, POLL, Polled, VISIT, Visit, 
 use crate::global::region::{Region, no_member};
 use crate::model::{IdCounter, TableRecord};
 
-/// Members and settings are exchanged even while a partition has no leader.
+/// The timeout for collecting the partitions' replication status. Members and settings are exchanged even while a partition has
+/// no leader.
 const STANDING_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Region {
@@ -93,7 +94,7 @@ impl Region {
         Ok(Some((AsJson(global.clone()), standing.ok())))
     }
 
-    /// Whether there is a table of that name afterwards.
+    /// Creates the local replica of a global table if that is due. Returns whether a table of that name exists afterwards.
     async fn has_or_creates(
         &self,
         address: &Address,

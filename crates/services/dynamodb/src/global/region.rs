@@ -69,7 +69,7 @@ impl Region {
             .map_err(|error| Trouble::Unknown(error.to_string()))?
     }
 
-    /// Changes what the table knows of its global table, if it is that member. Returns its newest record.
+    /// Changes a table's global table state, if the table is still the replica with this member id. Returns its newest record.
     pub(super) async fn change(
         &self,
         name: &str,
@@ -86,7 +86,7 @@ impl Region {
         changed.await.map_err(Trouble::unavailable)
     }
 
-    /// The member's standing, under the plan that this node knows.
+    /// The replication status of this region's replica of a global table, under the replication plan that this node knows.
     pub(super) async fn standing(
         &self,
         name: &str,

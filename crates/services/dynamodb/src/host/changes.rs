@@ -17,7 +17,7 @@ use crate::model::TableTaps;
 
 impl Replica {
     pub(super) async fn answer_changes(self: &Arc<Self>, op: ChangeOp) -> Result<Answer, Refusal> {
-        // Pages take long, and must not hold up what else came on the connection.
+        // Yield first: reading a page is slow, and must not delay other requests on the same connection.
         tokio::task::yield_now().await;
         match op {
             ChangeOp::Extent {
@@ -58,7 +58,7 @@ impl Replica {
         }
     }
 
-    /// Applies the taps to the partition, and advances its clock to now, or to `clock_ms` if that is later.
+    /// Sets the partition's change consumers (taps), and advances its clock to now, or to `clock_ms` if that is later.
     pub(super) async fn set_taps(&self, taps: Taps, clock_ms: u64) -> Result<(), Refusal> {
         let clock_ms = clock_ms.max(UnixMillis::now().0);
         self.carry_out(&Effect::SetTaps { taps, clock_ms }).await
@@ -110,7 +110,7 @@ pub(super) fn upkeep(
         let Some(kept) = log.kept(stream.tap).filter(|kept| *kept < log.next) else {
             continue;
         };
-        // Records go in batches: once the oldest is a little overdue, all that are due.
+        // Trim stream records in batches: once the oldest is a little overdue, remove all expired ones.
         if partition.first_change_since(kept..kept.next(), ago(retention + retention / 1_000))?
             > kept
         {
@@ -138,7 +138,7 @@ fn read_shard(partition: &Partition, asked: &ShardRead) -> Result<ShardPage, Rea
         ShardStart::Latest => end,
         ShardStart::Since(at) => partition.first_change_since(shard.kept..end, at.0)?,
         ShardStart::At(at) if at < shard.first || at > end => return Ok(ShardPage::Outside),
-        // The first row is no record: nothing is lost with it.
+        // A shard's first row is not a stream record, so skipping it loses nothing.
         ShardStart::At(at) => at.max(shard.first.next()),
     };
     Ok(match partition.changes(from..end, asked.limit)? {

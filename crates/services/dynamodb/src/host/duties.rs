@@ -86,7 +86,7 @@ pub(crate) struct Reach {
     pub(crate) recorder: Recorder,
 }
 
-/// The duties of a node's replicas.
+/// The background tasks of a node's partition leaders.
 pub(crate) struct Duties {
     reach: Reach,
     /// Notified when a task finishes, to trigger the next poll.
@@ -196,7 +196,8 @@ impl Duties {
         });
     }
 
-    /// Keeps taps and changes as the table says, beside the other duties: a backfill may take hours.
+    /// Starts updating the partition's change consumers and trimming its change log, in a separate task: a backfill may take
+    /// hours.
     fn start_trim(&self, replica: &Arc<Replica>, taps: &TableTaps) {
         if replica.trims.load(Ordering::Acquire) {
             return;
@@ -265,7 +266,7 @@ fn describes(
         return false;
     }
     let spec = replica.partition.spec();
-    // An earlier leader knew a newer record. Going by this one would keep some writes from the new index.
+    // An earlier leader used a newer table record. Applying this stale one would keep some writes from reaching the new GSI.
     let mut fed = spec.global_indexes.iter();
     let is_behind = fed.any(|index| index.id > table.record.last_index.0);
     let differs = !is_behind
@@ -307,7 +308,7 @@ impl Work {
         let stats = replica.partition.stats();
         let base = record.index == IndexNumber::TABLE;
         let lacks = |index: &GlobalIndex| base && !record.backfilled.contains(&index.number);
-        // No backfill could end while the outbox is kept.
+        // No backfill can finish while the outbox retains entries for a GSI that is being bulk-loaded.
         let is_kept = table.awaiting_seeds().next().is_some();
         let backfills: Vec<_> = table
             .global_indexes
@@ -322,13 +323,13 @@ impl Work {
             // A split in progress is finished the same way, whatever its reason was.
             Some(Reason::Size)
         } else if table.unlogged_indexes().any(lacks) {
-            // A split moves its half of the outbox in one batch, and this one may be long.
+            // Do not split while a GSI is bulk-loaded: the outbox may be long, and a split moves half of it in one batch.
             None
         } else {
             splits::reason(record, replica, &stats, split_bytes)
         };
         let any = [reports, describes, feeds, expires, locked, splits.is_some()].contains(&true);
-        // Most polls find nothing: records are cloned for the others only.
+        // Clone the records only if there is work, since most polls find none.
         (any || !backfills.is_empty()).then(|| Work {
             reports,
             describes,
@@ -345,7 +346,7 @@ impl Work {
     async fn carry_out(&self, reach: &Reach, replica: &Arc<Replica>) -> Result<(), DutyError> {
         if self.reports {
             if self.record.index == IndexNumber::TABLE && !self.table.taps.is_unused() {
-                // A table that is created with a stream takes no write without it.
+                // Enable change capture first: a table that is created with a stream must accept no write before that.
                 replica.set_taps(self.table.taps.told(), 0).await?;
             }
             report_serving(&reach.catalog, replica).await?;

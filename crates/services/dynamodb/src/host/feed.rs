@@ -23,10 +23,10 @@ use crate::routing::{Destination, PartitionCalls, RouteError, TableRoute};
 const ENTRIES_MAX: usize = 500;
 /// Bytes of one batch.
 const BATCH_BYTES_MAX: usize = 4 << 20;
-/// After so long other duties have their turn: under steady writes the outbox is never empty, and nothing would split or expire.
+/// The time slice for sending the outbox. Under steady writes the outbox is never empty, and nothing would split or expire.
 const TURN: Duration = Duration::from_secs(2);
 
-/// The entries that were sent ahead: all up to a sequence, but for those of the late indexes.
+/// How far outbox entries were sent to the GSIs that are ready, ahead of the GSIs that await their bulk load.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Ahead {
     late: BTreeSet<IndexNumber>,
@@ -34,7 +34,8 @@ pub(super) struct Ahead {
 }
 
 impl Ahead {
-    /// It begins anew when other indexes are late: an index partition would take the entries that it missed for repeats.
+    /// The replica's send-ahead position. It resets when the set of waiting GSIs changes: an index partition would treat the
+    /// entries that it missed as duplicates.
     fn of(replica: &Replica, table: &TableRecord) -> Ahead {
         let late = table.unlogged_indexes().map(|index| index.number).collect();
         let known = replica.ahead.lock().expect("no holder panics");
@@ -101,7 +102,7 @@ pub(crate) async fn drain(reach: &Reach, replica: &Arc<Replica>) -> Result<bool,
     }
 }
 
-/// Sends the outbox to the indexes that are not late, if any is.
+/// While some GSIs await their bulk load, sends the outbox to the others.
 async fn send_ahead(
     reach: &Reach,
     replica: &Arc<Replica>,
@@ -159,7 +160,7 @@ async fn send_all(
         under_way.spawn(async move { send(&calls, &replica, to, entries).await });
     }
     let mut result = Ok(());
-    // All are waited for, whatever becomes of the first.
+    // Wait for all sends, even after one has failed.
     while let Some(sent) = under_way.join_next().await {
         let sent = sent.map_err(|e| Refusal::Unavailable(e.to_string()).into());
         result = result.and(sent.and_then(|sent| sent));

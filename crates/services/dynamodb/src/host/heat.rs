@@ -110,7 +110,7 @@ impl Heat {
     pub(crate) fn note_write(&self, bytes: u64, position: impl FnOnce() -> Option<u64>) {
         let units = bytes.div_ceil(1_024).max(1);
         self.writes.fetch_add(units, Ordering::Relaxed);
-        // A partition serves three times as many read units.
+        // Weigh a write unit as three read units (six halves), since a partition serves three times as many of those.
         self.sample(6 * units, position);
     }
 
@@ -164,7 +164,7 @@ impl Heat {
         windows.hot >= LASTING_WINDOWS
     }
 
-    /// Forgets the load: what comes after a split is another one.
+    /// Resets the load statistics, which no longer apply after a split.
     pub(crate) fn cool(&self) {
         self.windows.lock().expect("no holder panics").hot = 0;
         self.sampled.store(0, Ordering::Relaxed);
@@ -181,7 +181,7 @@ impl Heat {
 /// The split point that the sampled positions suggest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cut {
-    /// Too little is known.
+    /// There are too few samples.
     Unknown,
     /// Nearly all requests go to one position, and an item collection cannot be split.
     Useless,

@@ -20,7 +20,7 @@ use crate::model::HomeId;
 /// The action to take when a data folder is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Opening {
-    /// It is as it was left.
+    /// The folder is intact, and keeps its id.
     Keep,
     /// Only the id is missing, as in a folder from an older version.
     Name,

@@ -90,7 +90,7 @@ impl PartitionMachine {
             .filter_map(|bytes| Effect::decode(bytes).ok());
         for effect in decoded {
             if let Effect::Split { right, .. } = effect {
-                // Nobody listens any more when the node is about to end.
+                // Ignore the error: the receiver is gone when the node shuts down.
                 let _ = self.wakeups.splits.send(SplitDone {
                     left: PartitionNumber(self.partition.id().0),
                     right: PartitionNumber(right.0),

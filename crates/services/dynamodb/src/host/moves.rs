@@ -18,7 +18,7 @@ use crate::model::{PartitionRecord, PartitionState};
 /// Longest time for which a step goes by the record that it read. A newcomer goes on catching up in the meantime.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Whether the group's voters are other than the record wants, or a move is under way.
+/// Whether the group's voters differ from those in the partition's record, or a move is under way.
 pub(crate) fn is_due(record: &PartitionRecord, replica: &Replica) -> bool {
     let splits = matches!(record.state, PartitionState::Splitting { .. });
     !splits && (record.moving.is_some() || !is_settled(record, replica))
@@ -30,7 +30,7 @@ pub(crate) fn is_settled(record: &PartitionRecord, replica: &Replica) -> bool {
     replica.group.is_made_of(&wanted)
 }
 
-/// Takes the next step; whether there may be another one.
+/// Takes the next step of a replica move, and returns whether another may follow.
 pub(crate) async fn drive(catalog: &Catalog, replica: &Arc<Replica>) -> Result<bool, DutyError> {
     replica.lead().await?;
     let id = replica.number.record_id();

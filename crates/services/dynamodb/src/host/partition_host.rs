@@ -93,7 +93,7 @@ pub struct PartitionHost {
     pub(super) home: HomeId,
     pub(super) replicas: Arc<Replicas>,
     pub(super) wakeups: Wakeups,
-    /// Partitions of which something was on disk when the host was opened or came as a seed, and was not removed since.
+    /// The partitions with data on disk, found at startup or received by bulk load, and not removed since.
     leftovers: Mutex<BTreeSet<PartitionNumber>>,
     split_done: Mutex<Option<mpsc::UnboundedReceiver<SplitDone>>>,
 }
@@ -102,7 +102,7 @@ impl PartitionHost {
     /// Opens the node's items and log. No replica runs before `run`.
     ///
     /// # Errors
-    /// When one of the two cannot be read.
+    /// When the item store or the log cannot be read.
     pub fn open(
         config: HostConfig,
         catalog: Catalog,
@@ -221,7 +221,7 @@ impl PartitionHost {
         Ok(table.is_some_and(|table| table.record.filling.is_some()))
     }
 
-    /// This node as the place where tables are backed up.
+    /// The dependencies for running backup jobs on this node.
     #[must_use]
     pub fn backup_site(&self, archive: Option<Archive>, base_every: Duration) -> Site {
         Site {
@@ -237,7 +237,7 @@ impl PartitionHost {
         }
     }
 
-    /// This node as the place from which other regions are visited.
+    /// This node's client for the other regions of global tables.
     #[must_use]
     pub fn region(&self) -> Arc<Region> {
         self.region.clone()
@@ -406,7 +406,7 @@ impl PartitionHost {
         tracing::info!(partition = %number, "a replica is removed");
         self.replicas.forget(number);
         self.groups.remove_group(GroupId(number.0)).await?;
-        // It takes many seconds for a large partition, and the node's threads must stay free to renew leases.
+        // Removal takes many seconds for a large partition, and the node's threads must stay free to renew leases.
         let store = self.store.clone();
         tokio::task::spawn_blocking(move || store.remove(PartitionId(number.0))).await??;
         let mut leftovers = self.leftovers.lock().expect("no holder panics");

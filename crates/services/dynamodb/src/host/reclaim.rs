@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use quorate_dynamo_store::Store;
 
 const POLL_EVERY: Duration = Duration::from_secs(5);
-/// A rewrite is followed by a rest so many times as long, which bounds its share of the disk and the processor.
+/// A compaction is followed by a pause this many times as long, which bounds its share of the disk and the processor.
 const REST_FACTOR: u32 = 10;
 /// The backoff after a rewrite that failed or lacked disk space.
 const RETRY: Duration = Duration::from_secs(300);
@@ -21,7 +21,7 @@ pub(super) async fn reclaim(store: Store) {
             continue;
         }
         let (began, store, (tell, told)) = (Instant::now(), store.clone(), oneshot::channel());
-        // A thread of its own, so that a node that stops does not wait for it.
+        // Use a detached thread, so that the node's shutdown does not wait for it.
         std::thread::spawn(move || tell.send(store.drop_dead_rows()));
         let rest = match told.await {
             Ok(Ok(true)) => {

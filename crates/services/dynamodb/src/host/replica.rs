@@ -38,16 +38,16 @@ pub(crate) struct Replica {
     pub(crate) group: HostedGroup,
     /// Whether the replica joined an existing group. It is empty until it receives the state, and must not serve reads before.
     joined: bool,
-    /// Whether a task does this replica's duties.
+    /// Whether this replica's main background task is running.
     pub(crate) busy: AtomicBool,
     /// Whether a task changes the group's voters.
     pub(crate) moves: AtomicBool,
-    /// Whether a task brings its taps in line, or removes old changes.
+    /// Whether a task is updating the partition's change consumers, or trimming its change log.
     pub(crate) trims: AtomicBool,
     pub(crate) seat: SeatState,
-    /// When the partition was last found to be too large and not to be split.
+    /// When the partition was last found too large but impossible to split.
     pub(crate) indivisible: Mutex<Option<Instant>>,
-    /// When it was last found to be hot at one position.
+    /// When the partition was last found overloaded at a single hash position, which no split can relieve.
     pub(crate) indivisible_heat: Mutex<Option<Instant>>,
     /// The replica's request load.
     pub(crate) heat: Heat,
@@ -55,12 +55,12 @@ pub(crate) struct Replica {
     pub(crate) described: Mutex<Option<Described>>,
     /// The last term in which this replica led with all earlier commands applied.
     ready_term: AtomicU64,
-    /// The throughput of the table whose first partition this is.
+    /// The table's token buckets, if this is its first partition.
     buckets: Mutex<Buckets>,
     began: Instant,
-    /// The last entry of the outbox that its index has.
+    /// The sequence number of the last outbox entry that has reached its GSI.
     pub(crate) fed: watch::Sender<u64>,
-    /// How far the other indexes are, while new ones lag behind.
+    /// How far the outbox was sent to the ready GSIs, while new ones await their bulk load.
     pub(super) ahead: Mutex<Ahead>,
     /// Index partitions that refuse what was sent before this generation.
     fenced: Mutex<HashSet<(PartitionNumber, u32)>>,
@@ -73,7 +73,7 @@ pub(crate) struct Described {
     pub(crate) term: u64,
     /// The table's revision.
     pub(crate) revision: Revision,
-    /// Until when that is good enough; none for the whole term.
+    /// When the cached check expires; none if it holds for the whole term.
     pub(crate) until: Option<Instant>,
 }
 
@@ -114,7 +114,7 @@ impl Replica {
                 projection,
                 freshness,
             } => self.get(&key, projection.as_ref(), freshness).await,
-            // Pages take long, and must not hold up what else came on the connection.
+            // Reading a page is slow, and must not delay other requests on the same connection.
             Op::Query { plan, freshness } => {
                 tokio::task::yield_now().await;
                 let page = self.read(freshness, |p| p.query(&plan)).await?;
@@ -126,7 +126,7 @@ impl Replica {
             Op::Scan { plan, freshness } => {
                 tokio::task::yield_now().await;
                 let page = self.read(freshness, |p| p.scan(&plan)).await?;
-                // A scan asks for all positions alike.
+                // A scan loads all hash positions evenly.
                 let strong = freshness == Freshness::Strong;
                 self.heat.note_read(page.bytes, strong, || None);
                 // A range only shrinks: if it covers the scan after the read, it did so during the read.
@@ -266,7 +266,7 @@ impl Replica {
         }
         let permit = self.group.read_permit(QUORUM_TIMEOUT).await;
         permit.map_err(not_done)?;
-        // The permit is this term's only if the term is still the same.
+        // Recheck the term: the read permit is valid only if leadership has not changed meanwhile.
         let after = self.group.leadership();
         if !after.own || after.term != leadership.term {
             return Err(Refusal::NotLeader(self.node_of(after.leader)));
@@ -358,7 +358,7 @@ impl Replica {
     }
 }
 
-/// A refusal of something that was surely not done.
+/// Converts a Raft error into a refusal that says the request was certainly not executed.
 pub(super) fn not_done(e: GroupError) -> Refusal {
     match e {
         GroupError::NotLeader(voter) => Refusal::NotLeader(voter.map(|v| v.node)),

@@ -27,7 +27,7 @@ use crate::model::{PartitionRecord, TableRecord, TableStatus};
 pub(crate) struct SeatState {
     /// Its table's name.
     table: OnceLock<String>,
-    /// Whether a task gives it another plan, and whether one sends.
+    /// Whether a task is updating the partition's replication plan, and whether one is sending to other regions.
     plans: AtomicBool,
     sends: AtomicBool,
     pub(super) progress: Progress,
@@ -44,7 +44,7 @@ impl Replica {
     pub(super) async fn needs_seat(&self, op: &Op) -> Result<bool, Refusal> {
         match op {
             Op::Peer(..) | Op::Standing(..) => Ok(true),
-            // The log refuses a write that has missed the beginning of strong mode.
+            // This check may race with the start of strong consistency; such a write is refused when its log entry is applied.
             Op::Write { .. } => Ok(self.partition.is_strong()),
             Op::Get { freshness, .. }
             | Op::Query { freshness, .. }
@@ -65,7 +65,7 @@ impl Seat {
         self.replica.lead().await?;
         let read = match op {
             Op::Peer(from, ask) => {
-                // Batches take long, and must not hold up what else came on the connection.
+                // Yield first: a batch is slow, and must not delay other requests on the same connection.
                 tokio::task::yield_now().await;
                 return Ok(Answer::Replied(Box::new(
                     protocol::answer(&self, from, *ask).await?,
@@ -109,11 +109,12 @@ impl Seat {
         })
     }
 
-    /// Starts what the table's record makes due. It runs beside the other duties: a cut may last for days.
+    /// Starts the cross-region replication tasks that are due. They run apart from other background work, as a link may be cut
+    /// for days.
     pub(super) fn poll(self, table: &Stored<TableRecord>, wakeup: &Arc<Notify>) {
         let plan = match &table.record.global {
             Some(global) => global.group.plan(),
-            // It stays closed to writes.
+            // A table that is being deleted stays closed to writes.
             None if table.record.status == TableStatus::Deleting => return,
             None => Plan::default(),
         };

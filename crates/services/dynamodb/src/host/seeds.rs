@@ -1,4 +1,4 @@
-//! Takes the seeds of a table that is restored or imported, each on a thread of its own.
+//! Receives the seeds (bulk-loaded partition contents) of a table that is restored or imported, each on a thread of its own.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -13,12 +13,12 @@ use crate::host::partition_host::PartitionHost;
 use crate::messages::Seed;
 use crate::model::PartitionNumber;
 
-/// A sender that is silent for so long has given up. It may first wait for a slow node.
+/// The idle timeout for a bulk load's sender, which may pause to wait for a slow node.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
-/// Parts that wait, so that the sender goes on while a file is synced.
+/// The most queued parts of a bulk load, which let the sender continue during an fsync.
 const WAITING_MAX: usize = 64;
 
-/// The seeds that are arriving.
+/// The bulk loads in progress on this node, by partition.
 #[derive(Default)]
 pub(super) struct Arriving(Mutex<BTreeMap<PartitionNumber, Inlet>>);
 
@@ -33,13 +33,13 @@ impl Arriving {
         self.0.lock().expect("no holder panics")
     }
 
-    /// Ends the seeds whose senders have given up.
+    /// Aborts the bulk loads whose senders have timed out.
     pub(super) fn sweep(&self) {
         self.inlets()
             .retain(|_, inlet| inlet.heard_at.elapsed() < SILENCE_MAX);
     }
 
-    /// The last part is answered when the whole seed is durable.
+    /// Passes one part of a bulk load to its writer thread. The last part returns once the whole load is durable.
     async fn pass_on(&self, number: PartitionNumber, part: SeedPart) -> Result<(), String> {
         let unknown = || String::from("this seed was not begun here, or was given up");
         let parts = self.inlets().get_mut(&number).map(|inlet| {

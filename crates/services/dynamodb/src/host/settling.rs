@@ -15,11 +15,11 @@ pub(crate) const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 /// The outcome of a proposed effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Settled {
-    /// It was carried out, or there was nothing to do.
+    /// The effect was applied, or there was nothing to do.
     Done,
-    /// It was not carried out: evaluate again.
+    /// The effect was not applied; the write must be evaluated again.
     Again,
-    /// It was not carried out: the state does not allow it.
+    /// The effect was not applied, because the partition's state does not allow it.
     Refused,
 }
 

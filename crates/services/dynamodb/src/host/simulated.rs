@@ -33,7 +33,7 @@ pub enum Refused {
     NotLeader,
     /// The key is in another partition.
     Elsewhere,
-    /// Not done.
+    /// The request was certainly not executed.
     Unavailable(String),
     /// The outcome is unknown.
     Unknown(String),
@@ -53,7 +53,7 @@ impl From<Refusal> for Refused {
 /// The outcome of a write.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Written {
-    /// It is done.
+    /// The write was applied.
     Done,
     /// The condition does not hold for the item that is there.
     ConditionFailed(Option<Item>),

@@ -34,7 +34,7 @@ const INDIVISIBLE_FOR: Duration = Duration::from_secs(300);
 /// Why a partition is split.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reason {
-    /// It holds too much.
+    /// The partition is too large.
     Size,
     /// Its request load is too high.
     Heat,
@@ -101,7 +101,7 @@ pub(crate) async fn drive(
             right_bytes: plan.right_bytes,
         };
         if replica.partition.change_log().is_used() {
-            // Shards end and begin by the partition's clock, which stands still while nobody writes.
+            // Advance the clock first: shards end and begin by the partition's clock, which stands still while nobody writes.
             replica.set_taps(Taps::default(), 0).await?;
         }
         let heir = spread::choose(reach, replica, record);
@@ -166,7 +166,7 @@ async fn read<T: Send + 'static>(
     Ok(found.map_err(|e| Refusal::Unavailable(e.to_string()))??)
 }
 
-/// Takes a number for the right half, and writes both down.
+/// Allocates a number for the split's right half, and records it with the split position in the catalog.
 async fn decide(
     catalog: &Catalog,
     replica: &Replica,
@@ -182,7 +182,7 @@ async fn decide(
     if let PartitionState::Splitting { at, right } = read.record.state {
         return Ok(Some((at, right)));
     }
-    // While replicas move the voters are not those that the right half would begin with.
+    // Do not split during a replica move: the right half would begin with the wrong voters.
     if read.record.moving.is_some() || !moves::is_settled(&read.record, replica) {
         return Ok(None);
     }

@@ -18,7 +18,7 @@ use crate::model::{PartitionNumber, PartitionRecord};
 
 /// Longest time that the right half waits for the chosen leader; then this node leads it.
 const HEIR_TIMEOUT: Duration = Duration::from_millis(600);
-/// Longest wait until this node leads it.
+/// The timeout for this node to become the leader of a split's right half.
 const OWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longest wait for the answer of the node that is to lead.
 const ASK_TIMEOUT: Duration = Duration::from_millis(200);
@@ -26,7 +26,7 @@ const ASK_TIMEOUT: Duration = Duration::from_millis(200);
 const ELECTION_TIME: Duration = Duration::from_millis(150);
 /// The polling interval.
 const POLL_PAUSE: Duration = Duration::from_millis(5);
-/// Entries that a replica may lack to be chosen.
+/// The most log entries by which a replica may lag, and still be chosen to lead a split's right half.
 const BEHIND_MAX: u64 = 64;
 
 /// Chooses a node that leads fewer partitions than this one, which also leads the left half.
@@ -63,7 +63,7 @@ pub(crate) async fn until_led(reach: &Reach, right: PartitionNumber, heir: NodeI
                 return heir;
             }
             if Instant::now() >= ask_at {
-                // Until it has applied the split itself, it does not know the group.
+                // The chosen node does not know the new Raft group until it has applied the split itself.
                 let asked = replica.group.call_to_lead(id, ASK_TIMEOUT).await;
                 if matches!(asked, Ok(true)) {
                     ask_at = Instant::now() + ELECTION_TIME;

@@ -85,7 +85,7 @@ impl PartitionHost {
         let wakeup = self.wakeups.work.clone();
         let replica = Replica::new(number, partition, group, joined);
         self.replicas.insert(replica);
-        // A new table is ACTIVE once its first leaders have reported.
+        // Wake the background tasks as soon as this replica leads: a new table is ACTIVE only after its leaders have reported.
         tokio::spawn(async move {
             if leadership
                 .wait_for(|now| now.leader.is_some())
@@ -107,7 +107,7 @@ impl PartitionHost {
             let Some(partition) = self.store.partition(PartitionId(done.right.0))? else {
                 return Ok(());
             };
-            // The catalog may have brought it up already, or be about to: its record says how it begins here.
+            // The right half may already be starting because of its catalog record, which then decides how it begins here.
             let id = done.right.record_id();
             let record = self.catalog.view().read::<PartitionRecord>(&id)?;
             if self.replicas.get(done.right).is_some() || record.is_some() {
@@ -130,7 +130,8 @@ impl PartitionHost {
     }
 }
 
-/// A founder may get the log or a snapshot from before a split, so it takes the range that its partition began with.
+/// Creates one of a partition's initial replicas. It may get the log or a snapshot from before a split, so it takes the range
+/// that its partition began with.
 fn create_founder(
     store: &Store,
     id: PartitionId,
@@ -148,12 +149,12 @@ fn create_founder(
 
 /// How a partition's replicas were created, which determines where its log starts.
 enum Beginning {
-    /// Empty, all at once.
+    /// All replicas were created together, empty.
     Empty(Origin),
-    /// With the state that a split or a seed gave them.
+    /// The replicas were created with the state from a split or a bulk load.
     Split(Origin),
-    /// After the others: nothing is here until they send their state. So begins a replica that was put here later, and the
-    /// right half of a split that this node never applied, because its left half came as a snapshot.
+    /// This replica starts after the others, and is empty until they send their state. That applies to a replica that was put
+    /// here later, and the right half of a split that this node never applied, because its left half came as a snapshot.
     Late,
 }
 

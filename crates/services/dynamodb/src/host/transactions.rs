@@ -42,10 +42,10 @@ pub(crate) async fn prepare(
                 Err(refused) => return not_prepared(refused),
             },
         };
-        // The latch goes with it: until the lock is there, writes must not be evaluated.
+        // Hold the latch until the prepare is applied: no write may be evaluated before the lock exists.
         let settling = replica.submit(term, &prepared.effect, latch)?;
         for (key, answer) in keys.iter().zip(&prepared.answers) {
-            // As in AWS, both halves of a transaction count.
+            // As in AWS, both the prepare and the commit of a transaction consume capacity.
             let bytes = 2 * answer.old_bytes.max(answer.new_bytes) as u64;
             replica.heat.note_write(bytes, || Some(key.position()));
         }
@@ -93,7 +93,7 @@ pub(crate) async fn finish_at(
     position: u64,
 ) -> Result<Answer, Refusal> {
     finish(replica, txn, decision).await?;
-    // A range only shrinks: what it has now, it had when the transaction ended.
+    // A partition's range only shrinks, so its present range was covered when the transaction ended.
     let range = replica.partition.spec().range;
     range
         .contains(position)
@@ -124,7 +124,7 @@ pub(crate) async fn decide(
     }
 }
 
-/// Has the transactions decided whose coordinators are gone, and ends them here.
+/// Resolves the transactions whose coordinators are gone: gets a decision from the ledger, and applies it here.
 pub(crate) async fn end_old(
     calls: &PartitionCalls,
     replica: &Arc<Replica>,

@@ -15,8 +15,8 @@ use crate::host::replica::{POLL_PAUSE, READS_MAX, Replica, not_done, unread};
 use crate::host::settling::{QUORUM_TIMEOUT, Settled, Settling, settled, settled_as};
 use crate::messages::{Answer, Refusal};
 
-/// Evaluations of one write: each one after the first was made in a term, or with index definitions, that were replaced
-/// before the command was applied.
+/// The most evaluations of one write. It is evaluated again if the term or the index definitions changed before the command was
+/// applied.
 pub(crate) const EVALUATIONS_MAX: usize = 4;
 /// The polling interval while waiting for writes in flight.
 const DRAIN_PAUSE: Duration = Duration::from_millis(1);
@@ -124,7 +124,7 @@ impl Replica {
         self.partition.key(op.key()).map_err(unread)
     }
 
-    /// The latch of these keys.
+    /// Acquires the latch of these keys.
     pub(crate) async fn latch(&self, keys: &[ItemKey]) -> Result<Latch, Refusal> {
         let latch = self.partition.latch(keys).await;
         latch.map_err(|e| Refusal::Unavailable(e.to_string()))
@@ -168,7 +168,7 @@ impl Replica {
         settled_as(self.outcome(term, effect).await?)
     }
 
-    /// Proposes an effect that was evaluated in `term`; what the partition said.
+    /// Proposes an effect that was evaluated in `term`, and returns its outcome.
     pub(crate) async fn outcome(&self, term: u64, effect: Vec<u8>) -> Result<Fate, Refusal> {
         let command = command(term, &effect);
         match self.group.propose(command, QUORUM_TIMEOUT).await {
@@ -194,7 +194,7 @@ impl Replica {
     }
 }
 
-/// The answer to a write, without what nobody asked for.
+/// The reply to a write, without item images unless they were requested.
 pub(super) fn wrote(mut answer: WriteAnswer, images: bool) -> Answer {
     if !images {
         answer.old = None;

@@ -28,9 +28,9 @@ pub enum BackupKind {
 /// A backup's lifecycle state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BackupState {
-    /// It captures its table's changes.
+    /// The backup still captures its table's changes.
     Open,
-    /// It no longer needs its table.
+    /// The backup is complete, and no longer needs its table.
     Whole,
     /// Its objects are removed once nothing reads them.
     Deleting,
@@ -39,7 +39,7 @@ pub enum BackupState {
 /// A copy of all items, made while they changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Base {
-    /// Names its folder.
+    /// The attempt's number, which names the base's folder in the archive.
     pub(crate) attempt: u64,
     pub(crate) files: u64,
     pub(crate) items: u64,
@@ -53,18 +53,18 @@ pub(crate) struct Base {
 /// How far a log reaches.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LogEnd {
-    /// Where it goes on in each partition.
+    /// The position at which the log continues in each partition.
     pub(crate) places: Vec<(PartitionId, Sequence)>,
-    /// It has every change with a stamp below this.
+    /// The log has every change with a timestamp below this.
     pub(crate) settled_ms: u64,
 }
 
 /// A backup's bases and log in the archive.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Chain {
-    /// How many bases were begun. Only the last one may still come to count.
+    /// How many bases were begun. Only the last one can still be completed and used.
     pub(crate) attempts: u64,
-    /// Oldest first.
+    /// The base backups, oldest first.
     pub(crate) bases: Vec<Base>,
     /// The numbers of the log's files.
     pub(crate) log: Range<u64>,
@@ -96,14 +96,14 @@ impl Chain {
 pub struct Backup {
     /// Its table's name.
     pub table_name: String,
-    /// That table as it was.
+    /// The table's record as the backup saved it.
     pub(crate) table: TableRecord,
     pub(crate) tap: TapId,
     /// The kind of backup.
     pub kind: BackupKind,
     /// Its lifecycle state.
     pub state: BackupState,
-    /// Its point in time; for a continuous backup, the earliest. None until every partition has the tap.
+    /// The backup's point in time; for a continuous backup, the earliest. None until every partition captures changes for it.
     #[serde(rename = "moment")]
     pub(crate) point_in_time: Option<UnixMillis>,
     pub(crate) chain: Chain,
@@ -115,7 +115,7 @@ pub struct Backup {
 }
 
 impl Backup {
-    /// A new backup, whose tap the table gets. Both records are written together.
+    /// Creates a backup, and registers it as a consumer of the table's changes. Both records must be written together.
     pub(crate) fn begin(
         name: &str,
         table: &mut TableRecord,
@@ -137,7 +137,7 @@ impl Backup {
         }
     }
 
-    /// The last part of its ARN.
+    /// A backup's id, which is the last part of its ARN.
     #[must_use]
     pub fn id_of(table: TableNumber, tap: TapId) -> String {
         format!("{:014}-{:08x}", tap.0, table.0)
@@ -203,11 +203,11 @@ pub enum Filling {
     Restore {
         /// The backup and the point in time.
         from: BackupPoint,
-        /// Whether that is a continuous one.
+        /// Whether this is a PITR restore, from a continuous backup.
         to_point_in_time: bool,
         /// Why the last attempt failed. The table can be deleted then.
         trouble: Option<String>,
-        /// Of a table that comes back after a disaster: the readers of its changes, who must not see the restore's.
+        /// For disaster recovery: the stream and the backup to resume after the restore, so that they do not see its writes.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         resumes: Option<Resumed>,
     },
@@ -222,12 +222,13 @@ pub enum Filling {
 pub struct Resumed {
     pub(crate) stream: Option<StreamView>,
     pub(crate) recovery: Option<BackupKind>,
-    /// Names their taps, alike in every attempt: partitions keep the first that they are told of.
+    /// The time from which the change consumers' ids derive. It is the same in every attempt, as partitions keep the first ids
+    /// that they get.
     pub(crate) since: UnixMillis,
 }
 
 impl Resumed {
-    /// Gives a table its taps. Returns the backup to write with it.
+    /// Re-enables a table's stream and continuous backup. Returns the backup to write with it.
     pub(crate) fn begin(&self, name: &str, table: &mut TableRecord) -> Option<Backup> {
         if let Some(view) = self.stream {
             table.taps.begin_stream(view, self.since);

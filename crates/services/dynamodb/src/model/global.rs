@@ -45,7 +45,7 @@ pub struct Global {
     edition: Edition,
     settings: Settings,
     terms: BTreeMap<MemberId, Terms>,
-    /// The own overrides that the table has taken. It may have been changed directly since.
+    /// The version of this replica's overrides that was last applied. The table may have been changed directly since.
     applied: Edition,
     /// AWS's `DisassociationProtectionEnabled`, of this replica alone.
     pub(crate) is_protected: bool,
@@ -116,7 +116,7 @@ impl Global {
         }
     }
 
-    /// Whether a member has added another one within a day, and that one is still there.
+    /// Whether this replica was the source of a new one within the last day, and that replica still exists.
     pub(crate) fn is_recent_source(&self, id: MemberId, now: UnixMillis) -> bool {
         self.terms.iter().any(|(added, terms)| {
             terms.source == Some(id)
@@ -206,7 +206,7 @@ impl TableRecord {
             .collect()
     }
 
-    /// Its global table, if it is that member.
+    /// The table's global state, if the table is the replica with this member id.
     pub(crate) fn global_as(&self, member: MemberId) -> Option<&Global> {
         self.global
             .as_deref()
@@ -263,7 +263,7 @@ impl TableRecord {
         self.global = Some(global);
     }
 
-    /// Makes it a table of this region alone. One that never had all items goes, as does a witness.
+    /// Detaches the table from its global table. A replica that never had all items is deleted, as is a witness.
     pub(crate) fn leave_global(&mut self) {
         self.former_key_regions = self.key_regions();
         let is_witness = self

@@ -52,9 +52,9 @@ impl fmt::Display for PartitionNumber {
 /// The last numbers that were given out. One record, id `numbers`; every transaction that takes a number replaces it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IdCounter {
-    /// The last table's.
+    /// The last table number that was allocated.
     pub table: u64,
-    /// The last partition's.
+    /// The last partition number that was allocated.
     pub partition: u64,
 }
 

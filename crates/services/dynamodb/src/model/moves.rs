@@ -33,7 +33,7 @@ pub struct NodeHome {
     /// The newest format of items that it reads; 0 from versions that did not say.
     #[serde(default)]
     pub items_format: u32,
-    /// Whether it makes partitions from seeds.
+    /// Whether the node supports bulk-loading partitions.
     #[serde(default)]
     pub takes_seeds: bool,
 }
@@ -46,9 +46,10 @@ impl Record for NodeHome {
 /// The stage of a replica move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MoveStage {
-    /// The group is to be without both replicas: the one that joins may have been a voter and has lost its log.
+    /// Both the old and the new replica are removed from the voters: the one that joins may have been a voter and has lost its
+    /// log.
     Leaving,
-    /// The newcomer is to be a voter, and the other one none.
+    /// The new replica becomes a voter in place of the old one.
     Joining,
 }
 
@@ -57,7 +58,7 @@ pub enum MoveStage {
 pub struct Move {
     /// The node that gives its replica up.
     pub leaves: NodeId,
-    /// The node that gets one: the same, when it has lost what it had.
+    /// The node that gets the replica. It equals the leaving node if that has lost its data.
     pub joins: NodeId,
     /// The folder that the newcomer is made in.
     pub home: HomeId,
@@ -68,13 +69,13 @@ pub struct Move {
 /// A node's role in a partition's Raft group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReplicaRole {
-    /// It has none.
+    /// The node has no replica of the partition.
     None,
-    /// It runs one that was there when the group began.
+    /// The node runs one of the group's initial replicas.
     Founds,
-    /// It runs one that came later, with another one's state.
+    /// The node runs a replica that joined later, from another replica's state.
     Joins,
-    /// It is to have one, and not to run it yet: what it had is lost.
+    /// The node has lost its replica's data, and must not run the replica yet.
     Waits,
 }
 

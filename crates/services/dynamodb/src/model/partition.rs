@@ -82,7 +82,7 @@ pub struct PartitionRecord {
     pub table: TableNumber,
     /// The global index that it belongs to, or `IndexNumber::TABLE`.
     pub index: IndexNumber,
-    /// Its positions.
+    /// The partition's hash range.
     pub range: HashRange,
     /// The nodes of its replicas, in different zones where there are as many.
     pub replicas: Vec<NodeId>,
@@ -92,16 +92,16 @@ pub struct PartitionRecord {
     pub state: PartitionState,
     /// The partition that this one was split off or has succeeded, whose nodes make it; none for one that began empty.
     pub split_off: Option<PartitionNumber>,
-    /// The positions that it began with, when it has split since: a replica that applies the whole log begins with them.
+    /// The partition's initial hash range, if it has split since. A replica that replays the whole log starts with that range.
     #[serde(default)]
     pub began_with: Option<HashRange>,
     /// The GSIs whose backfill from this partition is complete.
     #[serde(default)]
     pub backfilled: BTreeSet<IndexNumber>,
-    /// The folder of each replica's node that the replica was made in: in another one, it has to be made anew.
+    /// The id of the data folder in which each node's replica was created. A node with another id must rebuild its replica.
     #[serde(default)]
     pub homes: BTreeMap<NodeId, HomeId>,
-    /// The replicas that it began with, when they have changed since.
+    /// The partition's initial replicas, if they have changed since.
     #[serde(default)]
     pub founders: Vec<NodeId>,
     /// The replicas that came later: they began with another one's state.
@@ -113,13 +113,13 @@ pub struct PartitionRecord {
     /// The partitions that a job is seeding on the same nodes, to take this one's place.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub successors: Vec<PartitionNumber>,
-    /// Of an index that was seeded after its table: the number that its rows are stored under, in place of the table's.
+    /// For a GSI that was bulk-loaded into an existing table: the number that its rows are stored under, in place of the table's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored_under: Option<TableNumber>,
 }
 
 impl PartitionRecord {
-    /// The replicas that it began with.
+    /// The partition's initial replicas.
     #[must_use]
     pub fn founders(&self) -> &[NodeId] {
         if self.founders.is_empty() {
@@ -129,7 +129,7 @@ impl PartitionRecord {
         }
     }
 
-    /// The nodes whose replicas its group is to have as voters.
+    /// The nodes that should be the voters of the partition's Raft group.
     #[must_use]
     pub fn wanted(&self) -> Vec<NodeId> {
         let Some(moving) = &self.moving else {
@@ -185,7 +185,7 @@ impl PartitionRecord {
         }
     }
 
-    /// The record after the step of its move that makes the group's voters those that are wanted; none without a move.
+    /// The partition's record after the current stage of its replica move has completed; none without a move.
     #[must_use]
     pub fn moved_on(&self) -> Option<PartitionRecord> {
         let moving = self.moving.as_ref()?;

@@ -25,9 +25,9 @@ pub(super) struct Settings {
 /// A replica's own limits of reads, as they were asked for.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Reads {
-    /// Without effect: global tables are billed on demand.
+    /// The provisioned read units. They take effect only where throughput is provisioned.
     pub(crate) provisioned: Option<i64>,
-    /// -1 is AWS's word for none.
+    /// The maximum on-demand read units; -1 means no limit, as at AWS.
     pub(crate) on_demand_max: Option<i64>,
 }
 
@@ -80,7 +80,7 @@ impl Settings {
         self
     }
 
-    /// Makes the table follow, as far as its state allows. The next call does the rest.
+    /// Applies the shared settings to the table, as far as its state allows. The next call does the rest.
     pub(super) fn apply(&self, table: &mut TableRecord, region: &RegionName, now: UnixMillis) {
         self.apply_indexes(table);
         share_throughput(&self.throughput, &mut table.throughput);
@@ -177,7 +177,8 @@ impl Settings {
     }
 }
 
-/// Provisioned units are each replica's own: its region's auto scaling sets them.
+/// Copies the throughput settings that replicas share. Provisioned units are each replica's own: its region's auto scaling sets
+/// them.
 fn share_throughput(from: &Throughput, to: &mut Throughput) {
     if from.write > 0 && to.write > 0 {
         return;

@@ -21,7 +21,7 @@ pub enum TableStatus {
     Updating,
     /// It is being removed.
     Deleting,
-    /// It serves.
+    /// The table is available.
     Active,
 }
 
@@ -34,19 +34,19 @@ pub enum IndexStatus {
     Updating,
     /// Being removed.
     Deleting,
-    /// It serves.
+    /// The index is available.
     Active,
 }
 
 /// How a GSI that is added to a table is backfilled.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IndexFill {
-    /// The table's partitions put them into their outboxes.
+    /// The table's partitions send their existing items to the GSI through their outboxes.
     #[default]
     Logged,
-    /// A job seeds its partitions, or chooses `Logged`. Until then its entries stay in the outboxes.
+    /// A job bulk-loads the GSI, or falls back to `Logged`. Until then the GSI's entries stay in the outboxes.
     AwaitsSeeds,
-    /// Its partitions were seeded, and lack only what is in the outboxes.
+    /// The GSI was bulk-loaded, and lacks only the entries in the outboxes.
     Seeded,
 }
 
@@ -86,7 +86,7 @@ pub struct KeyElement {
 /// The attributes that an index projects, besides its own keys and the table's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Projection {
-    /// Nothing.
+    /// No further attributes.
     KeysOnly,
     /// These attributes.
     Include(Vec<String>),
@@ -114,7 +114,7 @@ pub struct GlobalIndex {
     pub number: IndexNumber,
     /// Its name.
     pub name: String,
-    /// Up to four attributes on each side.
+    /// The key schema: up to four partition key and four sort key attributes.
     pub keys: Vec<KeyElement>,
     /// Its projected attributes.
     pub projection: Projection,
@@ -203,7 +203,7 @@ pub struct TableRecord {
     pub table_id: String,
     /// Its status.
     pub status: TableStatus,
-    /// When it was asked for.
+    /// When the table's creation was requested.
     pub created_at: UnixMillis,
     /// Every attribute that a key names.
     pub attributes: Vec<AttributeDefinition>,
@@ -281,7 +281,7 @@ impl TableRecord {
         self.awaiting_seeds().any(|index| index.number == number)
     }
 
-    /// Ends an index's wait for its seeds. False if it does not wait.
+    /// Ends a GSI's wait for its bulk load. Returns false if it was not waiting.
     pub(crate) fn end_seeding(&mut self, number: IndexNumber, fill: IndexFill) -> bool {
         let awaits = self.awaits_seeds_of(number);
         let mut indexes = self.global_indexes.iter_mut();
@@ -326,7 +326,7 @@ impl TableRecord {
         }
     }
 
-    /// Ends its creation. There were no items before its indexes, so they are filled as they are.
+    /// Marks a new table and its indexes as active. The indexes need no backfill, because no item predates them.
     pub(crate) fn activate(&mut self) {
         for index in &mut self.global_indexes {
             index.status = IndexStatus::Active;

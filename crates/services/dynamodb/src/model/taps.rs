@@ -19,7 +19,7 @@ pub struct StreamView {
 /// One stream of a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stream {
-    /// Its tap, which also says when it was asked for.
+    /// The stream's id as a change consumer, which also encodes its creation time.
     pub tap: TapId,
     /// The item images that its records contain.
     pub view: StreamView,
@@ -32,7 +32,7 @@ pub struct Stream {
 pub(crate) struct KinesisDestination {
     pub(crate) arn: String,
     pub(crate) has_microseconds: bool,
-    /// Only Quorate's own sender can read it.
+    /// The internal stream that feeds the destination. Only Quorate's own sender can read it.
     pub(crate) stream: Stream,
 }
 
@@ -59,7 +59,7 @@ impl TableTaps {
         self.revision
     }
 
-    /// Oldest first.
+    /// The table's streams, oldest first.
     pub(crate) fn streams(&self) -> &[Stream] {
         &self.streams
     }

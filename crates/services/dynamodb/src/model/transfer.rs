@@ -76,7 +76,7 @@ impl Increment {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Import {
     pub(crate) table_name: String,
-    /// As it was asked for.
+    /// The table as the import requested it.
     pub(crate) table: TableRecord,
     pub(crate) format: Format,
     pub(crate) compression: Compression,

@@ -101,7 +101,7 @@ impl From<Position> for Destination {
 }
 
 impl PartitionCalls {
-    /// Calls by these routes.
+    /// Creates a client that uses this routing table.
     #[must_use]
     pub fn new(caller: Arc<Caller>, routes: Arc<Routes>) -> PartitionCalls {
         PartitionCalls {
@@ -202,7 +202,7 @@ impl PartitionCalls {
                         route.doubt(at);
                         return Err(RouteError::Moved);
                     }
-                    // These entries are for partitions of before a split: their sender has to share them out again.
+                    // These index entries were routed before a split, so their sender must partition them again.
                     Ok(Err(Refusal::Elsewhere))
                         if matches!(op, Op::Index { .. }) && elsewhere >= route.replicas.len() =>
                     {

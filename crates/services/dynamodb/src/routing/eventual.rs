@@ -72,7 +72,7 @@ impl PartitionCalls {
         }
     }
 
-    /// Notes what a write has changed, so that reads that follow find it.
+    /// Notes the data that a write has changed, so that reads that follow find it.
     pub(super) fn note_answer(
         &self,
         partition: PartitionNumber,
@@ -104,8 +104,8 @@ impl PartitionCalls {
         }
     }
 
-    /// Lets a global index follow what was just written to its table, so that a query finds it; not for long. Returns
-    /// whether it was waited for: then the index's leader has it, and its followers may not yet.
+    /// Waits briefly until a GSI has its table's recent writes, so that a query finds them. Returns whether it waited: the
+    /// index's leader then has the writes, but its followers may not.
     pub(super) async fn let_index_follow(&self, to: &Destination) -> bool {
         let (recent, within) = match &self.eventual {
             Eventual::Near(recent) => (Some(recent), INDEX_WAIT),

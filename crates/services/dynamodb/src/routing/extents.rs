@@ -8,8 +8,8 @@ use crate::model::TableRecord;
 use crate::routing::{Destination, PartitionCalls, RouteError};
 
 impl PartitionCalls {
-    /// Sees that every partition has the table's taps, and tells how far each is. With `seal_ms` each brings its clock to its
-    /// present, and to that at least.
+    /// Ensures that every partition knows the table's change consumers, and returns each change log's extent. With `seal_ms`,
+    /// each partition advances its clock to the present, and at least to that time.
     ///
     /// Partitions say themselves where they end, so a split leaves none out. A partition comes before those that were split off it.
     pub(crate) async fn extents(

@@ -44,7 +44,7 @@ impl Mark {
 #[derive(Debug)]
 pub(super) struct Recent {
     began: Instant,
-    /// Milliseconds since `began`, and one more: 0 is never.
+    /// Each slot's last write time, in milliseconds since `began` plus one; 0 means never.
     slots: Vec<AtomicU64>,
 }
 

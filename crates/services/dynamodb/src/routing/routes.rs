@@ -29,13 +29,13 @@ pub struct Target {
 pub struct PartitionRoute {
     /// Its number.
     pub number: PartitionNumber,
-    /// Its positions.
+    /// The partition's hash range.
     pub range: HashRange,
     /// Its replicas that are registered.
     pub replicas: Vec<Target>,
-    /// Which of them is believed to lead.
+    /// The index of the replica that is believed to lead.
     leader: AtomicUsize,
-    /// Which of them is asked next for an eventual read.
+    /// Selects the replica for the next eventually consistent read.
     reader: AtomicUsize,
 }
 
@@ -55,7 +55,7 @@ impl PartitionRoute {
 
     /// Looks for the leader at the replica after this one.
     pub fn doubt(&self, asked: usize) {
-        // Only if nobody has found another leader in the meantime.
+        // Advance only if no other caller has changed the cached leader meanwhile.
         let next = (asked + 1) % self.replicas.len().max(1);
         let _ = self
             .leader
@@ -236,7 +236,7 @@ fn route_of(
     nodes: &Mirror<NodeRecord>,
     earlier: Option<&PartitionRoute>,
 ) -> PartitionRoute {
-    // One that is about to be a replica may lead already.
+    // Include a replica that is still joining: it may lead already.
     let joins = record.moving.iter().map(|moving| &moving.joins);
     let joins = joins.filter(|node| !record.replicas.contains(node));
     let replicas: Vec<Target> = record

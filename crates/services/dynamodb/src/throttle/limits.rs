@@ -45,7 +45,7 @@ struct Account {
 struct State {
     /// Thousandths of units; below zero when requests cost more than was drawn.
     left: i64,
-    /// The limit that the last draw was made under, and until when it makes no sense to draw again under it.
+    /// After a refused draw: the limit that applied, and the earliest time to retry under that limit.
     refused: Option<(Limit, Instant)>,
 }
 
@@ -133,7 +133,7 @@ impl Account {
     }
 }
 
-/// Draws; where nobody answers, all that was asked for is granted.
+/// Requests capacity from the table's token bucket. If that does not answer, the whole request is granted.
 async fn ask(calls: &PartitionCalls, table: &str, key: Key, draw: Draw) -> Drawn {
     // The first partition keeps the position when it splits.
     let to = Position {

@@ -34,7 +34,7 @@ const TEST_FAILOVER_TRIES_MAX: u32 = 5;
 /// The cluster state that a member's driver keeps while its engine runs.
 #[derive(Default)]
 pub(crate) struct ClusterNotes {
-    /// Since when its engine knows all members.
+    /// Since when the member's engine has known all members of the cluster.
     known_since: Option<Instant>,
     /// When its engine was last told to lead.
     promoted_at: Option<Instant>,
@@ -65,7 +65,7 @@ pub(crate) enum Reconciled {
 enum Raised {
     /// The other primaries elected it, so it leads already.
     WonVote,
-    /// By its own order. It is still a replica.
+    /// The replica raised its epoch by itself, without a vote. It still has to take over.
     ToTakeOver,
 }
 
@@ -127,7 +127,7 @@ impl Member {
         if notes.formed || (is_formed(&facts) && served) {
             notes.formed = true;
             self.end_late_change(cache, shard).await?;
-            // A member that does not know who has the slots of its own primary, as that one is gone, may have to replace it.
+            // Check only the role: a replica whose primary is gone may know no owner of its slots, yet may have to take over.
             return Ok(if has_its_role(&facts) {
                 Reconciled::Formed
             } else {
@@ -188,7 +188,8 @@ impl Member {
             ClusterStep::Follow(primary) => {
                 let leads = nodes.iter().any(|node| node.myself && node.leads);
                 if leads && client.has_keys().await? {
-                    // Redis refuses that. It is made a replica before it starts.
+                    // Redis refuses to demote a primary that has keys. Stop the engine; it is reconfigured as a replica before
+                    // its next start.
                     self.end_engine().await?;
                 } else {
                     client.follow(&primary).await?;
@@ -255,7 +256,8 @@ impl Member {
         let before = client.cluster_epoch().await?;
         client.promote(Promotion::Vote).await?;
         let since = Instant::now();
-        // After a vote of its own, the engine begins another only seconds later: that one has raised the epoch, too.
+        // This wait may time out: after a recent vote the engine delays the next by seconds, but that earlier vote raised the
+        // epoch too.
         while client.cluster_epoch().await? <= before && since.elapsed() < VOTE_MAX {
             tokio::time::sleep(VOTE_POLL_EVERY).await;
         }
@@ -357,8 +359,8 @@ impl Member {
     }
 }
 
-/// Whether the engine serves clients (after a start it waits for two seconds, lest it be one that others have replaced), and
-/// knows every slot to be with a primary that answers: as ElastiCache sets engines, they serve the others when one is not.
+/// Whether the engine serves clients, and sees every slot on a responsive primary. A starting engine waits two seconds, in case
+/// it was replaced. The second check is needed because, as at ElastiCache, engines keep serving while some slots are uncovered.
 async fn serves_all(client: &RedisClient) -> Result<bool, StepError> {
     let info: String = client.ask(&["CLUSTER", "INFO"]).await?;
     let says = |wanted: &str| info.lines().any(|line| line.trim() == wanted);

@@ -15,13 +15,13 @@ use crate::model::{Cache, EngineState, ParameterGroup, Snapshot, User, UserGroup
 /// Why a step was not done. It is tried again.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StepError {
-    /// The engine or its folder.
+    /// An operation on the engine or its folder failed.
     #[error(transparent)]
     Engine(#[from] EngineError),
-    /// The catalog.
+    /// A catalog operation failed.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
-    /// The snapshot that a cache begins with.
+    /// Restoring the cache's initial snapshot failed.
     #[error("the snapshot cannot be restored: {0}")]
     Restore(#[from] RestoreError),
     /// This host lacks something.
@@ -133,6 +133,6 @@ fn tell_trouble(member: &mut Member, e: &StepError) {
     let Some((shard, _)) = member.id.clone().in_cache(&cache.record) else {
         return;
     };
-    // An engine that runs and does not answer for long is as good as none.
+    // Report an engine that has been unresponsive for long as down.
     member.tell(shard, EngineState::Down, Some(in_short(e)));
 }

@@ -40,7 +40,7 @@ pub(crate) struct Engine {
     pub(crate) server: Server,
     /// Where clients reach it.
     pub(crate) listen: SocketAddr,
-    /// The front that listens there in its place, if any.
+    /// The proxy (front) that listens on the client address in the engine's place, if any.
     pub(crate) front: Option<OpenFront>,
     /// Whether it connects to other members with TLS.
     pub(crate) tls: RedisTls,
@@ -66,13 +66,13 @@ pub(crate) struct Engine {
     pub(crate) since: Instant,
     /// Parameters that it runs without, as it refuses them, each with its error message.
     pub(crate) refused: BTreeMap<String, String>,
-    /// Whether it has all that it ever acknowledged.
+    /// Whether the engine has every write that it ever acknowledged.
     pub(crate) is_whole: bool,
     /// Whether Sentinels may promote it.
     pub(crate) promotable: bool,
-    /// The value that the engine was last given, and passes on to the Sentinels.
+    /// The value of `promotable` that the engine was last given, and passes on to the Sentinels.
     pub(crate) told_promotable: bool,
-    /// The newest epoch whose writes it has: its cluster's, or the record's where there is none.
+    /// The newest epoch whose writes the engine has: the cluster's epoch in cluster mode, and otherwise the shard record's.
     pub(crate) has_epoch: u64,
 }
 
@@ -117,7 +117,7 @@ impl Engine {
         }
     }
 
-    /// Stops it cleanly; kills it when it does not stop in time.
+    /// Stops the engine cleanly; kills it when it does not stop in time.
     pub(crate) async fn end(&self) -> ExitKind {
         match self.process().stop(STOP_TIMEOUT).await {
             Ok(kind) => kind,

@@ -1,4 +1,5 @@
-//! Gives a member a front once its engine alone cannot serve its clients, and keeps the front's policy up to date.
+//! Gives a member a front (a proxy before its engine) once its engine alone cannot serve its clients, and keeps the front's
+//! policy up to date.
 //!
 //! A front stays until its engine ends: taking it away would cut the clients off.
 
@@ -77,7 +78,7 @@ impl Member {
         };
         let terms = self.terms(cache)?;
         let tls = inner_tls(&cache.record);
-        // Durability comes with a restart.
+        // Durability is not checked here: enabling it restarts the engine, which then gets its front.
         let is_wanted = engine.front.is_some()
             || engine.tls != tls
             || terms.transit == Transit::Preferred

@@ -80,7 +80,7 @@ impl Member {
                 Err(e) => why = e,
             }
             if !begun {
-                // A replica whose link is up may not be one that its primary takes for online yet.
+                // The primary may not consider a replica online yet, although the replica's link is up.
                 match client.hand_over(to, HAND_OVER_MAX).await {
                     Ok(()) => begun = true,
                     Err(e) => why = e.to_string(),
@@ -88,7 +88,7 @@ impl Member {
             }
             tokio::time::sleep(POLL_EVERY).await;
         }
-        // An engine that gave up by itself has nothing to end, and says so. `to` has no clients yet, whatever it has become.
+        // Abort the failover. An engine that has already given up returns an error, which is harmless: `to` has no clients yet.
         if let Err(e) = client.end_hand_over().await {
             tracing::debug!(error = %e, "the hand-over was no longer in progress");
         }

@@ -131,7 +131,7 @@ impl AgentHost {
         self.disk_timeline.load(Ordering::Relaxed)
     }
 
-    /// With a recorder whose samples are kept.
+    /// Sets the recorder for metrics.
     #[must_use]
     pub fn with_recorder(self, recorder: Recorder) -> AgentHost {
         AgentHost { recorder, ..self }
@@ -193,7 +193,7 @@ impl AgentHost {
         self.installs.read().expect(UNBROKEN).clone()
     }
 
-    /// Takes note of engines that have come or gone, and tells the catalog. Servers that run go on with theirs.
+    /// Updates the installed engines, and registers them in the catalog. Running servers keep their programs.
     ///
     /// # Errors
     /// The catalog could not be updated.

@@ -18,12 +18,12 @@ use crate::model::{Cache, EngineState, Shard};
 /// A replica that answers again needs this time to catch up, and its agent to report that.
 const CATCH_UP: Duration = Duration::from_secs(5);
 
-/// No failover waits longer for a silent member.
+/// The longest that a withdrawn node keeps an engine frozen. No failover waits longer for a silent member.
 const FROZEN_MAX: Duration = Duration::from_millis(BUSY_MAX_MS as u64);
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
 impl Member {
-    /// Has data from before a rollback of the disk count as incomplete, as after a crash without an append-only file.
+    /// Marks data from before a disk rollback as incomplete, as after a crash without an append-only file.
     pub(super) async fn distrust_older_disk(&self, cache: &Stored<Cache>) -> Result<(), StepError> {
         let timeline = self.host.disk_timeline();
         let Some(older) =
@@ -66,7 +66,8 @@ impl Member {
         true
     }
 
-    /// Only a primary without an append-only file is spared.
+    /// Decides whether a withdrawn node kills, freezes or keeps this engine. Only a primary without an append-only file is
+    /// spared.
     async fn withdrawal(&mut self, shard: &Shard) -> Withdrawal {
         let in_memory = self
             .engine

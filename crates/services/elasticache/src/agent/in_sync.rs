@@ -34,14 +34,14 @@ type Replicas = BTreeSet<MemberNumber>;
 pub(crate) struct SyncNotes {
     /// As a primary: the epoch at which it has written the record, and the replicas that it wrote.
     recorded: Option<(Epoch, Replicas)>,
-    /// Its count of full copies when it last checked the replicas' disks.
+    /// The primary's count of full resyncs when the replicas' append-only files were last checked.
     full_copies: u64,
-    /// As a replica: the epoch and the primary that its front was told.
+    /// On a replica: the epoch and the primary's address that were last given to its front.
     follows: Option<(Epoch, SocketAddr)>,
 }
 
 impl SyncNotes {
-    /// A new front has been told nothing.
+    /// Resets the sync state, because a newly opened front has none of it.
     pub(crate) fn forget_duty(&mut self) {
         *self = SyncNotes::default();
     }
@@ -149,7 +149,8 @@ impl Member {
         if is_checked && recorded.as_ref() == Some(&fit) {
             return Ok(());
         }
-        // The record loses replicas first, which also outdates whatever an earlier run of this agent may have under way.
+        // First remove replicas from the in-sync record. That write also fences any pending write of an earlier run of this
+        // agent.
         let kept = &fit & recorded.as_ref().unwrap_or(&shard.in_sync.replicas);
         if recorded.as_ref() != Some(&kept) && !self.record_in_sync(cache, shard, &kept).await? {
             return Ok(());

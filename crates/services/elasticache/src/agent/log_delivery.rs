@@ -17,11 +17,11 @@ use crate::events::member_name;
 use crate::model::{Cache, LogDestination};
 
 const NODE_ID: &str = "0001";
-/// Entries that are read at each poll. More count as dropped.
+/// The most slow log entries read per poll. Further ones count as dropped.
 const SLOW_ENTRIES_MAX: &str = "512";
 const CLIENTS_MAX: usize = 256;
 
-/// Id, time, microseconds, words, and the client's address and name.
+/// A SLOWLOG entry: id, time, duration in microseconds, command arguments, and the client's address and name.
 type SlowEntry = (u64, u64, u64, Vec<Vec<u8>>, String, String);
 
 /// One log of one member.
@@ -36,7 +36,7 @@ pub struct CacheLog {
 }
 
 impl CacheLog {
-    /// All that are delivered, with their nodes and destinations.
+    /// Lists all logs that have delivery configured, with their nodes and destinations.
     pub fn all(view: &View) -> Result<Vec<(CacheLog, NodeId, LogDestination)>, CatalogError> {
         let mut all = Vec::new();
         for Stored { id, record, .. } in view.table::<Cache>()?.iter() {
@@ -92,7 +92,7 @@ impl CacheLog {
             + "\n"
     }
 
-    /// A line is `PID:ROLE DAY MONTH YEAR TIME LEVEL MESSAGE`.
+    /// Converts a line of the engine's log, whose form is `PID:ROLE DAY MONTH YEAR TIME LEVEL MESSAGE`.
     fn engine_line(&self, line: &str) -> String {
         let words = Vec::from_iter(line.splitn(7, ' '));
         let (level, role, time, message) = match words[..] {
@@ -125,7 +125,7 @@ impl CacheLog {
         ])
     }
 
-    /// As at AWS, keys and values stay out of it.
+    /// Formats a slow log entry. As at AWS, keys and values are left out.
     fn slow_line(&self, (id, at, micros, words, client, name): SlowEntry) -> String {
         let command = format!(
             "{} ({} more arguments)",
@@ -153,7 +153,7 @@ pub struct CacheLogs {
 }
 
 impl CacheLogs {
-    /// For this node.
+    /// Creates the log reader for this node.
     pub fn new(host: Arc<AgentHost>) -> CacheLogs {
         CacheLogs {
             host,
@@ -187,7 +187,7 @@ impl CacheLogs {
         if let Some(known) = clients.get(log) {
             return Ok(known.clone());
         }
-        // Those of deleted members are never asked for again.
+        // Clear the client cache when it is full: the entries of deleted members would otherwise stay forever.
         if clients.len() >= CLIENTS_MAX {
             clients.clear();
         }
@@ -222,7 +222,7 @@ impl CacheLogs {
             self.clients.lock().expect("no holder panics").remove(log);
             error.to_string()
         })?;
-        // Ids begin anew with each start.
+        // Slow log ids restart with the engine, so the position includes the engine's run id.
         let run = info
             .lines()
             .find_map(|line| u64::from_str_radix(line.strip_prefix("run_id:")?.get(..12)?, 16).ok())

@@ -15,7 +15,7 @@ use crate::agent::host::AgentHost;
 use crate::agent::wanted;
 use crate::model::{Auth, Cache, Tag, TokenHash, User};
 
-/// As at AWS, a connection ends so long after its last login with an IAM token.
+/// As at AWS, a connection ends this long after its last login with an IAM token.
 const IAM_LOGIN_LASTS: Duration = Duration::from_secs(12 * 3_600);
 
 /// The logins of a cache that its engines cannot check.
@@ -85,7 +85,8 @@ impl FrontLogins {
             if !is_valid {
                 tracing::info!(cache = %id[0], %user, has_tls, ?checked, "a token was refused");
             }
-            // No password of such a user reaches the engine as it is, so knowing the inner one lets nobody in.
+            // An IAM user's password is never passed to the engine unchanged, so knowing the internal password does not allow a
+            // login.
             Some(Login {
                 user: user.clone(),
                 password: if is_valid {

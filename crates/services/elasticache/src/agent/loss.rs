@@ -9,12 +9,12 @@ use crate::agent::member::Member;
 use crate::events;
 use crate::model::{Cache, CacheKind, Member as MemberRecord, MemberState};
 
-/// After a power cut, engines may start long before the catalog has a quorum.
+/// The most attempts to write the data loss event. After a power cut, engines may start long before the catalog has a quorum.
 const ATTEMPTS_MAX: u32 = 600;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 impl Member {
-    /// Call it after a start. A replica copies its primary, and so loses nothing.
+    /// Emits an event if an engine that has just started has lost data. A replica resyncs from its primary, and so loses nothing.
     pub(super) fn report_loss(&self, cache: &Stored<Cache>, record: &MemberRecord, leads: bool) {
         let is_memcached = cache.record.kind == CacheKind::Memcached;
         let loss =

@@ -23,7 +23,7 @@ pub(crate) struct Marker {
     /// Whether the engine last shut down cleanly, and so persisted all its data.
     #[serde(default)]
     pub(crate) is_whole: bool,
-    /// With cluster mode: the newest of the cluster's epochs whose writes it then had.
+    /// In cluster mode: the newest cluster epoch whose writes the engine had when it stopped.
     #[serde(default)]
     pub(crate) has_epoch: u64,
     /// The timeline of the node's disk for which `is_whole` holds.

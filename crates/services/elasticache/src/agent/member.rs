@@ -42,9 +42,9 @@ pub(crate) struct Member {
     /// Its cache's id; empty before the first poll.
     pub(crate) cache_id: String,
     pub(crate) encrypted_folder: EncryptedFolder,
-    /// The snapshot that is being taken of it.
+    /// The snapshot that is being taken of this member.
     pub(crate) taking: Option<Taking>,
-    /// How often it could not begin with the data of a snapshot.
+    /// How often restoring this member's initial snapshot has failed.
     pub(crate) restore_failures: u32,
     /// The failed start attempts since an engine last ran.
     pub(crate) failing: Option<Failing>,
@@ -144,7 +144,7 @@ impl Member {
             let follows = |info: &ServerInfo| info.replica.as_ref()?.primary;
             let followed = engine.info.as_ref().and_then(follows);
             if !cache.settings.cluster_mode && followed.is_some() && followed != follows(&info) {
-                // It may have been fenced from its former primary.
+                // Resume writes: the replica may have been paused to fence it from its former primary.
                 redis.client().resume_writes().await?;
             }
             self.vigil.poll(info.replica.as_ref()).await;
@@ -299,7 +299,7 @@ impl Member {
     /// Whether the local view is known to be stale, with another primary in the newest record. On a node that has just started,
     /// an engine could otherwise replicate from a replaced primary, perhaps one that this member replaced.
     async fn sees_the_past(&self, cache: &Stored<Cache>, shard: &Shard) -> bool {
-        // Without a quorum nothing is newer.
+        // Without a catalog quorum, no newer record can exist.
         let Ok(newest) = self.host.catalog.read::<Cache>(&cache.id).await else {
             return false;
         };
@@ -310,7 +310,7 @@ impl Member {
         newest != Some(shard.epoch)
     }
 
-    /// The member is in no record. Only when a quorum confirms that is its folder removed.
+    /// Removes the folder of a member that is in no record, once a quorum read confirms that.
     pub(crate) async fn leave_when_gone(&mut self) -> Result<Progress, StepError> {
         let caches = self.host.catalog.list::<Cache>().await?;
         if caches.iter().any(|c| self.host.has(&c.record, &self.id)) {

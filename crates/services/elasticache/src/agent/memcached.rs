@@ -22,7 +22,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(2);
 const SHRINK_MAX: Duration = Duration::from_millis(400);
 /// Pause while the crawler or the page mover, of which there is one each, does other work.
 const BUSY_PAUSE: Duration = Duration::from_millis(2);
-/// Memcached gives each of its 64 size classes one page beyond the limit.
+/// The allowed excess over the memory limit. Memcached gives each of its 64 size classes one page beyond the limit.
 const OVERDRAFT_BYTES: u64 = 64 << 20;
 
 struct Connection(BufReader<UnixStream>);
@@ -34,7 +34,7 @@ impl Connection {
         )))
     }
 
-    /// The first line of the answer.
+    /// Sends a command, and returns the first line of the reply.
     async fn ask(&mut self, command: &str) -> io::Result<String> {
         self.0
             .write_all(format!("{command}\r\n").as_bytes())

@@ -206,7 +206,7 @@ impl Reading {
         Some(self.sum(fields)? - before.sum(fields).unwrap_or(0.0)).filter(|rise| *rise >= 0.0)
     }
 
-    /// As at AWS, a kind of command has no metrics until its first use.
+    /// Records the metrics for each kind of command. As at AWS, a kind of command has no metrics until its first use.
     fn record_commands(
         &self,
         before: &Reading,
@@ -340,7 +340,7 @@ impl Member {
                 ]),
             };
             self.measured.lag_clients = Some((ends, clients.clone()));
-            // A task of its own: a silent primary must not hold up the agent that is to replace it.
+            // Measure the lag in a separate task: a silent primary must not hold up the agent that is to replace it.
             self.measured.lag.spawn(async move {
                 match lag_s(&clients).await {
                     Ok(lag_s) => recorder.sample(

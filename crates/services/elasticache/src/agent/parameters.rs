@@ -73,7 +73,7 @@ impl Member {
         Ok(accounts_refused.or_else(|| without.reduce(|all, next| format!("{all}; {next}"))))
     }
 
-    /// Writes the record, with an event about the parameters without effect that are not among those `told` before.
+    /// Records the applied parameters, and emits an event for each ineffective one that is not already in `told`.
     async fn note_parameters(
         &self,
         stored: &Stored<Cache>,
@@ -114,7 +114,7 @@ impl Engine {
                 Err(e) => self.refused.insert(what, e.to_string()),
             };
             if directive.name == "acl-pubsub-default" {
-                // Users get it when they are loaded.
+                // This setting affects users only when they are loaded, so force a reload.
                 self.accounts = None;
             }
         }

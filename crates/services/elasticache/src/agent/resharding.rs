@@ -1,4 +1,4 @@
-//! Moves slots from the own engine, which leads, to the primary of another shard.
+//! Moves slots from the local primary to the primary of another shard.
 //!
 //! Invariants
 //! - A slot is reassigned only if it was just found empty while migrating, so that no key can have been added since. A check that
@@ -20,9 +20,9 @@ use crate::agent::member::Member;
 use crate::decide::slots::slots_of;
 use crate::model::{self, Cache, SlotRange};
 
-/// Slots with keys that one step carries over: each may have many.
+/// The most non-empty slots that one step migrates, as each may have many keys.
 const KEYED_SLOTS_MAX: usize = 32;
-/// Keys that are carried over at once: as long as that takes, neither engine serves anybody.
+/// The most keys in one migration batch. Both engines block their clients while it is transferred.
 const KEYS_MAX: u16 = 16;
 /// The maximum age of the check that found a slot empty: less than the cluster's node timeout.
 const POLL_AGE_MAX: Duration = Duration::from_millis(700);
@@ -31,7 +31,7 @@ const POLL_AGE_MAX: Duration = Duration::from_millis(700);
 /// also stalls when it reads a pipeline of them in two pieces, so they must fit into one packet.
 const VALKEY_SLOTS_MAX: usize = 12;
 
-/// Those of the slots that one step deals with.
+/// The subset of these slots that one resharding step handles.
 fn of_one_step<'s>(cache: &Cache, slots: &'s [u16]) -> &'s [u16] {
     match cache.settings.engine {
         model::Engine::Valkey => &slots[..slots.len().min(VALKEY_SLOTS_MAX)],
@@ -45,7 +45,7 @@ pub(crate) struct Target {
     client: RedisClient,
 }
 
-/// One move.
+/// A slot migration from one engine to another.
 struct Move<'a> {
     from: &'a RedisClient,
     from_id: &'a ClusterNodeId,
@@ -97,7 +97,7 @@ impl Member {
         }
         // As at AWS, a new shard gets the functions of an old one. Clients call them there from its first key on.
         step.from.share_functions(&target.client).await?;
-        // One that the other engine has is empty here: it was given before the last step could be done.
+        // A slot that the target already owns is empty here: an earlier migration was interrupted before its last step.
         let (given, ours): (Vec<u16>, Vec<u16>) =
             slots.iter().partition(|slot| there.has_slot(**slot));
         step.from.set_slots(&given, SlotOrder::Node(to)).await?;
@@ -118,8 +118,8 @@ impl Member {
         Ok(())
     }
 
-    /// Takes slots that every other shard has given away, once each of their primaries says so itself: one that was elected
-    /// since may have them again, with what was written to it, and moves them.
+    /// Claims slots that all other shards have given away, once each of their primaries confirms that. A newly elected primary
+    /// may own them again, with data, and then migrates them itself.
     pub(crate) async fn take_given(
         &self,
         cache: &Stored<Cache>,
@@ -154,7 +154,7 @@ impl Member {
             };
             from = Some(there.id);
         }
-        // An engine takes slots only as if from another one.
+        // An engine can claim slots only by importing them from some other node.
         let Some(from) = from else {
             return Ok(());
         };
@@ -170,8 +170,8 @@ impl Member {
 }
 
 impl Move<'_> {
-    /// Gives the slots that hold nothing, all at once, since engines write a file for each order; one that got keys
-    /// meanwhile is left to the next step.
+    /// Reassigns the empty slots in one batch, since engines write a file for each command. A slot that got keys meanwhile waits
+    /// for the next step.
     async fn give_empty(&self, slots: &[u16]) -> Result<(), StepError> {
         self.open(slots).await?;
         let polled = Instant::now();
@@ -194,7 +194,7 @@ impl Move<'_> {
         }
     }
 
-    /// Those of the slots that are empty here, and those that are not.
+    /// Splits the slots into those that are empty on the local engine, and those with keys.
     async fn inspect(&self, slots: &[u16]) -> Result<(Vec<u16>, Vec<u16>), StepError> {
         let keys = self.from.keys_in_slots(slots, 1).await?;
         let polled = slots.iter().zip(keys);

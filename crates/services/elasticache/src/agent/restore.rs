@@ -80,7 +80,7 @@ impl Member {
         waits
     }
 
-    /// Fetches the data of this member's shard. False when the cache has failed by that.
+    /// Fetches this shard's snapshot data. Returns false if the cache's restore has failed for good.
     pub(crate) async fn restore(
         &mut self,
         cache: &Stored<Cache>,

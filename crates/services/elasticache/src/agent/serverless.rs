@@ -73,7 +73,7 @@ impl Member {
         open.settling
             .take_if(|settling| Some(settling.primary) != primary);
         if let (None, Some(primary)) = (&open.settling, primary) {
-            // A task of its own: a silent primary must not hold up the agent that is to replace it.
+            // Use a separate task: a silent primary must not hold up the agent that is to replace it.
             let mut task = JoinSet::new();
             task.spawn(settle(
                 open.front.meter().clone(),
@@ -96,7 +96,7 @@ async fn settle(meter: Arc<Meter>, primary: RedisClient) {
         if used == 0 {
             continue;
         }
-        // Not sent again after a failure: the primary may have charged them.
+        // Count the ECPUs as settled before sending, and never resend them: the primary may have charged them despite an error.
         settled += used;
         match primary.ask(&[SETTLE_COMMAND, &used.to_string()]).await {
             Ok(balance) => meter.adopt_balance(balance),

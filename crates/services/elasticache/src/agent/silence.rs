@@ -91,7 +91,7 @@ impl AgentHost {
             answers(caller, node, address, wait),
             caller.call(node, address, IS_WITHDRAWN, &(), wait)
         );
-        // A node of an earlier release refuses the second call.
+        // A node of an earlier release refuses the RPC about withdrawal, and counts as not withdrawn.
         Ok(is_there && !matches!(is_withdrawn, Ok(true)))
     }
 }
@@ -137,7 +137,8 @@ impl Member {
         Ok(())
     }
 
-    /// A host that is cut off with most of the primaries would elect its own stale replica, which wins when the host returns.
+    /// Whether a catalog quorum confirms this node's view of the cache. A host that is cut off with most of the primaries would
+    /// elect its own stale replica, which wins when the host returns.
     async fn reaches_quorum(&self, cache: &Stored<Cache>) -> bool {
         matches!(
             tokio::time::timeout(ANSWER_WAIT, self.has_newest_topology(cache)).await,
@@ -145,7 +146,8 @@ impl Member {
         )
     }
 
-    /// Engines rank themselves by gossiped offsets, which are stale after a partition. So the other replicas are asked.
+    /// Whether this replica has its shard's highest replication offset. Engines rank themselves by gossiped offsets, which are
+    /// stale after a partition. So the other replicas are asked.
     async fn is_furthest_replica(&self, cache: &Cache, shard: &Shard) -> Result<bool, StepError> {
         let info = self.engine.as_ref().and_then(|engine| engine.info.as_ref());
         let (Some(own), Some(primary)) = (info, self.cluster.silent_primary) else {

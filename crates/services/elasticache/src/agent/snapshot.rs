@@ -2,7 +2,7 @@
 //!
 //! Invariants
 //! - The stored file is complete and immutable: it is a hard link, and a later save replaces the original name with a new file.
-//! - It was begun after the order: it is another file than the one that was there.
+//! - The file was begun after the save command: it is not the file that existed before.
 //! - The same process, in the role of the record, had everything before the save and after it: a replica that has just
 //!   started anew is empty until it has copied its primary, and would save that.
 
@@ -25,11 +25,11 @@ use crate::agent::member::Member;
 use crate::agent::{engine, memcached};
 use crate::model::{Cache, CacheKind, Desired, Order, Shard, Snapshot, SnapshotStatus};
 
-/// How long saves may take: one that is under way, and ours.
+/// The timeout for saving, which covers a save already in progress and then ours.
 const SAVE_MAX: Duration = Duration::from_secs(3_600);
 /// How long a server may be without its role, or a replica without its link.
 const FIT_MAX: Duration = Duration::from_secs(60);
-/// How long a server may seem to do nothing after it has taken the order.
+/// How long a server may show no save in progress after it has accepted the save command.
 const IDLE_MAX: Duration = Duration::from_secs(10);
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
@@ -161,7 +161,7 @@ impl Member {
         Ok(task)
     }
 
-    /// Writes into the record what an attempt came to, if it still is the one that is wanted.
+    /// Records the outcome of a snapshot attempt, unless the attempt has been superseded.
     async fn note_taken(
         &self,
         cache: &Stored<Cache>,
@@ -232,7 +232,7 @@ impl Server {
     async fn take(&self, archive: &Archive, object: &ObjectName) -> Result<ObjectInfo, TakeError> {
         match archive.head(object).await {
             Err(ArchiveError::NotFound { .. }) => {}
-            // An agent that was killed had come this far: the name is that of this attempt of this member.
+            // An earlier run of this agent already stored the object: its name is unique to this member's attempt.
             stored => return Ok(stored?),
         }
         tokio::time::timeout(SAVE_MAX, self.save())
@@ -289,7 +289,8 @@ impl Server {
         self.is_fit(&info).then_some(()).ok_or(TakeError::NotWhole)
     }
 
-    /// Orders a save of a server that has everything; gives its process and the file that was there.
+    /// Starts a background save once the server has current data. Returns the server's run id, and the identity of the previous
+    /// RDB file.
     async fn begin(&self) -> Result<(String, Option<Identity>), TakeError> {
         let mut unfit_since = Instant::now();
         loop {
@@ -330,7 +331,7 @@ fn pin(rdb: &Path, link: &Path) -> Result<(), TakeError> {
     remove(link)?;
     let doing = "keep the server's data for a snapshot";
     fs::hard_link(rdb, link).map_err(io_error(doing))?;
-    // The engine's account must not have another file read in place of its own.
+    // Require a regular file: with a symlink, the engine's account could make the agent archive another file.
     let found = fs::symlink_metadata(link).map_err(io_error(doing))?;
     if found.is_file() {
         return Ok(());

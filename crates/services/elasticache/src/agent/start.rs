@@ -50,7 +50,7 @@ impl Member {
         let is_whole = starts_whole(record, ended.is_some(), primary.is_some());
         let has_epoch = ended.map_or(0, |marker| marker.has_epoch);
         let durable = cache.record.settings.durable();
-        // A crash takes nothing from an engine with an append-only file.
+        // An engine with an append-only file loses no data in a crash.
         self.note_end(is_whole && durable.is_some(), has_epoch)?;
         let leads = primary.is_none() && shard.writer() == Some(self.id.member);
         let restores = begins_with(&cache.record, record, leads);

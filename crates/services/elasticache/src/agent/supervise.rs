@@ -41,7 +41,7 @@ impl Member {
             .as_ref()
             .filter(|e| e.durable.is_some() && e.is_whole)
         {
-            // Its append-only file outlasts a crash.
+            // Mark the data as complete while the engine runs: its append-only file survives a crash.
             self.note_end(true, engine.has_epoch)?;
         }
         let mut joins = false;
@@ -57,7 +57,8 @@ impl Member {
         } else {
             let info = self.engine.as_ref().and_then(|e| e.info.as_ref());
             let replica = info.and_then(|info| info.replica.as_ref());
-            // Behind a cut link, a replica stays linked for a minute, and would delay the promotion of one that saw the primary die.
+            // Use the Sentinel's verdict too: in a partition, a replica reports its link as up for a minute, which would delay
+            // another's promotion.
             let down = self.host.primary_down(&cache.id);
             let lost = replica.is_some_and(|replica| {
                 !replica.copying && (!replica.linked || (down.is_some() && down == replica.primary))

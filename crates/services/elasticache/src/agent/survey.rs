@@ -43,7 +43,7 @@ impl AgentHost {
             .filter(|(number, _)| witnesses.contains(number))
             .map(|(_, (state, _))| *state)
             .collect();
-        // A silent port takes a timeout, so it is tried only if the answer matters.
+        // Probing a silent primary's port takes a whole timeout, so do it only if the result matters.
         let allows_election = may_promote(CopyState::Silent, &states)
             || may_promote(state_of_port(primary).await, &states);
         Ok(Survey {
@@ -68,7 +68,7 @@ impl AgentHost {
                 Ok(Ok(info)) => match info.replica {
                     Some(link) if link.was_linked => (CopyState::Intact, info.offset),
                     Some(_) => (CopyState::Lost, info.offset),
-                    // It has just been promoted, and is no candidate.
+                    // This server has just been promoted, and is no candidate.
                     None => (CopyState::Intact, 0),
                 },
                 Ok(Err(_)) => (state_of_port(at).await, 0),

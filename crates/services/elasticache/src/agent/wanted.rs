@@ -39,7 +39,7 @@ pub(crate) fn directives(cache: &Cache, set: &BTreeMap<String, String>) -> Vec<D
     })
 }
 
-/// Those of the settings that its engines do not get, with the reasons.
+/// The parameter group's settings that the cache's engines ignore, with the reasons.
 pub(crate) fn without_effect(
     cache: &Cache,
     set: &BTreeMap<String, String>,

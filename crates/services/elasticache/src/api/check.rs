@@ -52,7 +52,7 @@ pub(crate) fn secret(parameter: &str, text: &str) -> Result<TokenHash> {
     )))
 }
 
-/// A whole number within bounds.
+/// Reads an integer request parameter, and checks its bounds.
 pub(crate) fn number(
     params: &Params<'_>,
     name: &str,
@@ -89,7 +89,7 @@ pub(crate) fn port(params: &Params<'_>) -> Result<Option<u16>> {
     number(params, "Port", PORTS)
 }
 
-/// One of the region's zones.
+/// Parses a zone's name, which must be one of the region's zones.
 pub(crate) fn zone(context: &Context<'_>, text: &str) -> Result<ZoneName> {
     let zones = &context.region.zones;
     let found = zones.iter().find(|zone| zone.as_str() == text);
@@ -102,7 +102,7 @@ pub(crate) fn zone(context: &Context<'_>, text: &str) -> Result<ZoneName> {
     })
 }
 
-/// `SnapshotWindow` and `PreferredMaintenanceWindow`, in lower case: their form, and that they do not overlap.
+/// Validates `SnapshotWindow` and `PreferredMaintenanceWindow`, in lower case: their form, and that they do not overlap.
 pub(crate) fn windows(snapshot: &str, maintenance: &str) -> Result<(String, String)> {
     let malformed = |name: &str, value: &str, form: &str| {
         ElastiCacheError::InvalidValue(format!(

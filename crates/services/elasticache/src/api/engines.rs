@@ -15,7 +15,7 @@ use crate::offerings::{
     stands_for, version_asked, version_key,
 };
 
-/// Sentinels agree by a majority of three, or by both of two.
+/// The fewest zones with Sentinels that automatic failover needs. A majority is two of three, or both of two.
 const SENTINEL_ZONES_MIN: usize = 2;
 
 const FIRST_VALKEY: &str = "7.2";
@@ -81,7 +81,7 @@ impl Engines {
         let of = |((engine, _), (version, _)): (&VersionKey, &(String, BTreeSet<ZoneName>))| {
             family_of(*engine, version)
         };
-        // Any Valkey stands for 7.2.
+        // Any installed Valkey can stand in for version 7.2, so offer that family too.
         let first = self
             .versions(Engine::Valkey)
             .next()
@@ -220,7 +220,7 @@ impl Engines {
         )))
     }
 
-    /// Refuses what needs a front while a node runs an earlier version, which would lose the setting.
+    /// Refuses settings that need a proxy before the engine while a node runs an earlier version, which would lose the setting.
     pub(crate) fn check_fronts(&self) -> Result<()> {
         if self.all_have_fronts {
             return Ok(());

@@ -31,7 +31,7 @@ pub enum Kind {
     UserGroup,
     /// A serverless cache.
     ServerlessCache,
-    /// A snapshot of one.
+    /// A snapshot of a serverless cache.
     ServerlessSnapshot,
 }
 

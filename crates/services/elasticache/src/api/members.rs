@@ -67,7 +67,7 @@ const GROUPS: &[Row] = &[
     ], "C"),
     acted(&["NodeGroupCount", "NodeGroupsToRemove", "NodeGroupsToRetain", "ReshardingConfiguration"], "H"),
     acted(&["NodeGroupId"], "F"),
-    // AWS documents it as not used.
+    // AWS documents this parameter as unused.
     moot(&["NodeGroupId"], "M"),
     refused(&["PrimaryClusterId"], "C", "take a snapshot of that cluster and name it in SnapshotName"),
     text("ReplicationGroupDescription", "CM").shown_as("Description"),
@@ -171,7 +171,7 @@ pub static TABLES: [Table; 9] = [
 pub(crate) static SNAPSHOTS: &Table = &TABLES[2];
 /// The table of serverless caches.
 pub static SERVERLESS: &Table = &TABLES[3];
-/// The table of their snapshots.
+/// The table of serverless caches' snapshots.
 pub(crate) static SERVERLESS_SNAPSHOTS: &Table = &TABLES[4];
 
 holder!(Settings as it {

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::model::{Event, Settings};
 
-/// How a message begins, and its name in "Event Notifications and Amazon SNS".
+/// The prefixes of event messages, each with its name in AWS's "Event Notifications and Amazon SNS".
 const NAMES: [(&str, &str); 8] = [
     ("Failover from", "FailoverComplete"),
     ("Cache cluster created", "CacheClusterProvisioningComplete"),
@@ -34,7 +34,7 @@ impl Settings {
 }
 
 impl Event {
-    /// AWS's message has one key. An event that AWS does not have comes with its sentence.
+    /// The SNS message of this event: an object with one key, as at AWS. An event that AWS lacks includes its text.
     pub fn notification(&self) -> Value {
         match NAMES
             .iter()

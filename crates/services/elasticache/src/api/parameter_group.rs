@@ -46,7 +46,7 @@ impl FoundGroup {
         }
     }
 
-    /// Whether it is for caches with cluster mode; none if it serves both kinds.
+    /// Whether the parameter group is for caches with cluster mode; none if it serves both kinds.
     pub(crate) fn cluster_mode(&self) -> Option<bool> {
         match &self.stored {
             Some(stored) => cluster_mode_of(&stored.record),
@@ -54,7 +54,7 @@ impl FoundGroup {
         }
     }
 
-    /// Refuses it for a cache of the other mode.
+    /// Refuses this parameter group if its cluster mode differs from the cache's.
     pub(crate) fn require_mode(&self, cluster_mode: bool) -> Result<()> {
         if self.cluster_mode() != Some(!cluster_mode) {
             return Ok(());
@@ -106,7 +106,7 @@ pub(crate) fn apply_status(context: &Context<'_>, cache: &Cache, member: &Member
         .view()
         .read::<ParameterGroup>(&cache.settings.parameter_group)
     {
-        // Its first start takes them all.
+        // A member that has not started yet will get all parameters at its first start.
         _ if member.state == MemberState::Placed => "in-sync",
         Ok(group) => member.parameters.status(
             &group

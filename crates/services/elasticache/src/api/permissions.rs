@@ -14,7 +14,7 @@ use crate::api::rules::{Kind, Use, rule};
 use crate::api::{Context, Result, parameter_group};
 use crate::model::{Cache, ParameterGroup, Snapshot, SubnetGroup, Tag, User, UserGroup};
 
-/// A user group has up to 100 users.
+/// The most resources that one request can name: a user group and its 100 users.
 const RESOURCES_MAX: usize = 101;
 
 /// Condition keys, and the request parameters that give their values.

@@ -54,9 +54,9 @@ impl Kind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Use {
     Plain(Kind),
-    /// Its data is restored, copied or exported.
+    /// The resource's data is restored, copied or exported.
     Source(Kind),
-    /// It is created on the way, which needs this other action.
+    /// The resource is created as a side effect, which needs permission for this other action.
     Creates(Kind, Op),
     /// A bucket that is written to.
     Bucket,

@@ -110,7 +110,8 @@ async fn visit(context: &Context<'_>, edit: Edit<'_>) -> Reply {
     }
 }
 
-/// A member has its group's tags until it is given its own. As at AWS, a change of the group's reaches all members.
+/// Reads or edits the tags of a cache or a member. A member has its group's tags until it is given its own. As at AWS, a change
+/// of the group's reaches all members.
 async fn of_cache(context: &Context<'_>, kind: Kind, id: &str, edit: Edit<'_>) -> Reply {
     retry(|| async {
         let caches = Caches::read(context).await?;

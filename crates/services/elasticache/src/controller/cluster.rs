@@ -24,7 +24,7 @@ pub(crate) fn plan_cluster(world: &World, stored: &Stored<Cache>) -> Option<Plan
         .or_else(|| plan_removal_of_shards(world, stored))
 }
 
-/// Names who is to take a shard over, or takes the name back.
+/// Designates the replica that takes a shard over without a vote, or withdraws that designation.
 fn plan_takeover(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
     let shards = cache.topology.shards.keys();

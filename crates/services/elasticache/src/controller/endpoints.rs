@@ -10,7 +10,7 @@ use crate::model::Cache;
 /// Writes the endpoint records that are not as they should be, and removes those of members that are gone.
 pub(crate) fn plan_endpoints(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
-    // An election in the catalog must not cut the clients of engines that run.
+    // Wait until a new catalog leader has heard from all members' nodes, so that its election does not disconnect clients.
     let members = cache
         .topology
         .shards

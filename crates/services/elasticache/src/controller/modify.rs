@@ -13,8 +13,8 @@ use crate::model::{
     Cache, CacheKind, MemberNumber, Order, PendingChanges, ShardNumber, Status, Transit,
 };
 
-/// The oldest order, as far as it is the controller's: `TestFailover` of a cluster is its members'. Each waits
-/// until the one before it is carried out and its members are well again.
+/// Plans the oldest pending operation, once the previous one is done and the members are healthy. In cluster mode, the members
+/// handle `TestFailover` themselves.
 pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let mut record = stored.record.clone();
     let order = record.orders.first()?.clone();
@@ -25,7 +25,8 @@ pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
         Order::Reboot(_, members) | Order::Remove(_, members) => members,
         _ => &[],
     };
-    // Nobody else would replace a lost primary then, and no replica is well without one.
+    // Without automatic failover, only this order replaces a lost primary. It must not wait for replicas that cannot be healthy
+    // without one.
     let succeeds = !record.settings.automatic_failover
         && matches!(&order, Order::MakePrimary(number, _) if is_headless(world, &record, *number));
     if !succeeds && !is_well(world, &record, named) {
@@ -110,7 +111,7 @@ fn is_headless(world: &World, cache: &Cache, number: ShardNumber) -> bool {
 fn apply(record: &mut Cache, pending: PendingChanges, world: &World) {
     let mut restarts = false;
     if let Some(node_type) = pending.node_type {
-        // A Redis engine takes its memory in while it runs; Memcached has it from its start.
+        // Redis changes its memory limit while it runs; Memcached needs a restart.
         record.settings.node_type = node_type;
         restarts |= record.kind == CacheKind::Memcached;
     }

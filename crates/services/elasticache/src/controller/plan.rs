@@ -78,7 +78,7 @@ pub(crate) fn zones_beside(shard: &Shard, but: MemberNumber) -> Vec<ZoneName> {
     others.filter_map(|(_, member)| member.zone()).collect()
 }
 
-/// Gives members that have no node one.
+/// Assigns nodes to the members that have none.
 fn plan_place(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
     let mut members = cache
@@ -194,7 +194,7 @@ pub(crate) fn is_endpoint_of(endpoint: &str, cache: &str) -> bool {
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '/']))
 }
 
-/// `0001`, for words in the log.
+/// A shard's number as logs show it, such as `0001`.
 pub(crate) fn shard_name(number: ShardNumber) -> String {
     format!("{:04}", number.0)
 }

@@ -9,7 +9,8 @@ use crate::decide::status::unsettled;
 use crate::decide::successor::decide_heir;
 use crate::model::{Cache, CacheKind, Member, MemberNumber, MemberState, Order, Shard, Status};
 
-/// A serverless Memcached serves nothing while its only node is away, and would come back empty anyway.
+/// How long a serverless Memcached's node may be down before it is replaced. A serverless Memcached serves nothing while its only
+/// node is away, and would come back empty anyway.
 const ONLY_NODE_REPLACE_AFTER_MS: u64 = 2_000;
 
 /// Places one member anew whose node has been away for too long, or leaves. A primary is waited for: Sentinel names another
@@ -58,7 +59,7 @@ fn lost_member(world: &World, cache: &Cache, shard: &Shard) -> Option<MemberNumb
     if !memcached && !has_source {
         return None;
     }
-    // One after another, so that clients and the primary always have others.
+    // Move members one at a time, so that clients and the primary always have other replicas.
     let is_well = || unsettled(cache, &world.sights(cache)).is_empty();
     let replace_after_ms = match memcached && cache.settings.is_serverless() {
         true => ONLY_NODE_REPLACE_AFTER_MS,

@@ -27,7 +27,7 @@ pub(crate) fn plan_snapshot(
             && s.record.status == SnapshotStatus::Creating
     };
     let Some(snapshot) = found.filter(own) else {
-        // It has failed, or is gone: nobody waits for it.
+        // The snapshot has failed or was deleted, so stop waiting for it.
         let record = ended(&stored.record, false);
         return Some(change(world, stored, &record, &[], "no snapshot is taken"));
     };

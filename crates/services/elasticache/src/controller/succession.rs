@@ -28,7 +28,7 @@ pub(crate) fn plan_succession(world: &World, stored: &Stored<Cache>) -> Option<P
     })?;
     let mut record = cache.clone();
     let shard = record.topology.shards.get_mut(&number)?;
-    // The furthest leads first, so that nothing is lost; then the one that was asked for.
+    // Promote the most advanced replica first, so that nothing is lost. Then switch over to the requested one.
     let asked = shard.succeed(new).filter(|asked| !asked.is_test);
     if let Some(asked) = asked.filter(|asked| asked.to != new) {
         record

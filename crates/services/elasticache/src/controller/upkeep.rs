@@ -16,7 +16,7 @@ use crate::events::tell_of_snapshot;
 use crate::model::{Cache, Snapshot, SnapshotStatus};
 
 const POLL_EVERY: Duration = Duration::from_secs(5);
-/// Times that a copy is begun before it has failed.
+/// The most attempts at copying a snapshot.
 const COPIES_MAX: u32 = 5;
 
 /// Why a piece of work was not done.
@@ -70,7 +70,7 @@ impl Maintenance {
             return Ok(());
         };
         let catalog = self.replica.catalog();
-        // First the snapshots: an order that is there with its snapshot is there in the later list, or was carried out.
+        // List snapshots before caches: a listed snapshot's order is then in the list of caches, unless it was carried out.
         let snapshots: Vec<Stored<Snapshot>> = catalog.view().list()?;
         let caches: Vec<Stored<Cache>> = catalog.view().list()?;
         let in_use = names_in_use(&snapshots, &caches);

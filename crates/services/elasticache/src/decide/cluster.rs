@@ -60,11 +60,11 @@ pub struct ClusterFacts<'a> {
 /// A cluster member's next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClusterStep {
-    /// The engine was elected: write that it leads, at this epoch of the cluster.
+    /// The engine was elected: record it as primary, at this epoch of the cluster.
     Elected(u64),
     /// Give the engine its first epoch.
     SetEpoch(u64),
-    /// Meet the engine there.
+    /// Send CLUSTER MEET for the engine at this address.
     Meet(SocketAddr),
     /// Forget a node.
     Forget(ClusterNodeId),
@@ -89,7 +89,7 @@ pub enum ClusterStep {
         /// The target node's address.
         address: SocketAddr,
     },
-    /// Every slot is where it should be: write that down.
+    /// Record that the shard has exactly its assigned slots.
     NoteSlots(Vec<SlotRange>),
 }
 
@@ -141,7 +141,7 @@ pub fn is_primary_lost(nodes: &[ClusterNode]) -> bool {
     primary.is_none_or(|primary| primary.suspected || primary.failed)
 }
 
-/// Whether the engine knows every member that has one.
+/// Whether this engine knows every member that has an engine.
 #[must_use]
 pub fn knows_all(topology: &Topology, nodes: &[ClusterNode]) -> bool {
     let mut members = members_with_engine(topology);
@@ -181,7 +181,7 @@ pub fn wait_to_start(
     lacks.then_some("the cluster may elect another primary")
 }
 
-/// The facts, looked up.
+/// A member's cluster facts, with its own shard and node looked up.
 struct Picture<'a> {
     facts: &'a ClusterFacts<'a>,
     shard: &'a Shard,
@@ -261,7 +261,8 @@ impl<'a> Picture<'a> {
         gone.map(|node| ClusterStep::Forget(node.id.clone()))
     }
 
-    /// Whether a stranger may be a member that has not told its address yet. Until it has, engines with TLS can show port 0.
+    /// Whether an unknown cluster node may be a member that has not told its address yet. Until it has, engines with TLS can show
+    /// port 0.
     fn may_be_joining(&self, node: &ClusterNode) -> bool {
         let is_unsure = |at: SocketAddr| self.facts.forming || at.port() == 0;
         node.address.is_some_and(is_unsure) && !node.suspected && !node.failed
@@ -305,7 +306,7 @@ impl<'a> Picture<'a> {
     }
 
     fn take_over(&self) -> Option<ClusterStep> {
-        // It may have been started anew, with less, since it was named.
+        // Recheck that the data is complete: the engine may have restarted and lost writes since it was designated.
         let named = self.shard.takeover == Some(self.me()) && self.facts.is_whole;
         // A durable shard's primary, should it be back, acknowledges nothing that this member lacks.
         let is_safe = self.facts.primary_dead
@@ -333,7 +334,8 @@ impl<'a> Picture<'a> {
 
     fn lead(&self) -> Option<ClusterStep> {
         if !self.own.leads {
-            // It was replaced, and its successor may be gone before the record heard of it.
+            // The recorded primary is a replica: it was replaced, and its successor may have died before the catalog recorded
+            // that.
             return self.take_over();
         }
         self.claim().or_else(|| self.reshard())
@@ -349,8 +351,8 @@ impl<'a> Picture<'a> {
         (!free.is_empty()).then_some(ClusterStep::AddSlots(free))
     }
 
-    /// A slot may end up without an owner: its new primary died before its replica heard that it had the slot, or took an older
-    /// claim for a newer one.
+    /// Claims missing slots that all other shards have given away. A slot may end up without an owner: its new primary died
+    /// before its replica heard that it had the slot, or took an older claim for a newer one.
     fn take_given(&self, lacks: &[SlotRange]) -> Option<ClusterStep> {
         let shards = self.facts.topology.shards.iter();
         let others = shards.filter(|(number, _)| **number != self.facts.own.0);
@@ -409,7 +411,7 @@ fn count_slots(node: &ClusterNode) -> usize {
         .sum()
 }
 
-/// Where members listen that have an engine and stay.
+/// The addresses of the members that have an engine and are not being removed.
 fn members_with_engine(topology: &Topology) -> impl Iterator<Item = SocketAddr> {
     let members = topology.shards.values().flat_map(|s| s.members.values());
     let stay = members.filter(|member| member.state != MemberState::Leaving);

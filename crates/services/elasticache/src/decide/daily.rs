@@ -40,7 +40,7 @@ pub fn decide_daily(
 /// The maintenance action for a snapshot that no member is taking.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Upkeep {
-    /// Nothing.
+    /// The snapshot needs no action.
     Keep,
     /// Its source's objects are to be copied.
     Copy,
@@ -48,9 +48,9 @@ pub enum Upkeep {
     Export,
     /// Its objects are to be removed, then its record.
     Remove,
-    /// It is too old, or its cache is gone: it is to be removed.
+    /// The snapshot is too old, or its cache is gone: it is to be removed.
     Expire,
-    /// Its cache, or the order to take it, is gone: it has failed.
+    /// The snapshot has failed, because its cache or the order to take it is gone.
     Abandon,
 }
 

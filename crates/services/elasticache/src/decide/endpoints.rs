@@ -23,9 +23,9 @@ pub enum Sight {
     Away,
     /// Its engine does not answer.
     Down,
-    /// It answers, as a primary or as a node that knows no others.
+    /// The engine answers, as a primary or as a standalone node.
     Leads,
-    /// It answers, as a replica.
+    /// The engine answers, as a replica.
     Follows {
         /// Whether its link to the primary is up.
         linked: bool,
@@ -126,7 +126,8 @@ pub fn decide_endpoints(
             wanted.insert(id, own);
         }
     }
-    // A gateway cannot tell a front's connections from its own, so it could not cut those that it did not relay.
+    // Disable direct connections to a front (the proxy before an engine): a gateway could not identify them, and so could not cut
+    // them.
     let mut members = cache
         .topology
         .shards
@@ -179,7 +180,7 @@ fn main_endpoint(
         return Endpoint {
             protocol: EndpointProtocol::Memcached,
             cluster: Some(configuration(cache, present, gateway)),
-            // The relay tells clients of the nodes.
+            // Connections must go through the relay, which answers auto discovery requests.
             draining: Vec::new(),
             direct: false,
             ..endpoint(at, answering(cache, sights, present), Epoch(1))
@@ -207,7 +208,7 @@ fn serving(cache: &Cache, member: &Member) -> Option<SocketAddr> {
     member.address.filter(|_| wanted)
 }
 
-/// Members that fit, or that nothing is known of and that were targets before.
+/// Chooses an endpoint's targets: the eligible members, and previous targets whose state is unknown.
 fn chosen(
     cache: &Cache,
     sights: &Sights,

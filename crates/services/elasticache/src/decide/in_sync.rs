@@ -6,7 +6,7 @@ use quorate_engines::redis::Follower;
 
 use crate::model::{MemberNumber, MemberState, Shard};
 
-/// A replica that has confirmed nothing for so long holds writes up no longer.
+/// A replica that has acknowledged nothing for this many seconds is no longer waited for.
 const SILENT_S_MAX: u64 = 3;
 
 /// The replicas that get the primary's writes and confirm them.

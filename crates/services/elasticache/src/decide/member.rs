@@ -23,7 +23,7 @@ pub const CONTRADICTION_MAX_MS: u64 = 5_000;
 /// The inputs for deciding a member's next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberFacts {
-    /// Whether it is being removed.
+    /// Whether the member is being removed.
     pub leaving: bool,
     /// Whether the data on disk belongs to an earlier incarnation of the member.
     pub outdated: bool,
@@ -46,7 +46,8 @@ pub struct MemberFacts {
     /// Whether it may lack writes that it acknowledged: it has served, its engine did not shut down cleanly, and it has not
     /// copied a primary since.
     pub may_lack: bool,
-    /// Of a watched primary that is down and lacks nothing: whether Sentinels know a replica that they could promote meanwhile.
+    /// For a monitored primary that is down with complete data: whether Sentinels know a replica that they could promote
+    /// meanwhile.
     pub replaceable: bool,
     /// With cluster mode: what it waits for before it starts, if for anything (`decide::cluster`).
     pub cluster_waits: Option<&'static str>,
@@ -71,9 +72,9 @@ pub struct MemberFacts {
 pub enum EngineFacts {
     /// No process.
     Down,
-    /// It runs since the record's `restarts` were this many.
+    /// The engine is running.
     Runs {
-        /// `restarts` at its start.
+        /// The record's `restarts` counter when the engine was started.
         started: u32,
         /// The primary that it replicates from; none if it is the primary.
         follows: Option<SocketAddr>,

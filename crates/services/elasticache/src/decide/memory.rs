@@ -6,9 +6,9 @@ use crate::model::Serverless;
 
 /// Limits are multiples of this, so that they seldom change.
 const STEP_BYTES: u64 = 64 << 20;
-/// A cache leaves this part of a host's memory free.
+/// A cache leaves 1/N of a host's memory free.
 const RESERVE_DIVISOR: u64 = 10;
-/// All three members may share one host, and a save needs memory too.
+/// An engine may grow by 1/N of the host's spare memory. All three members may share one host, and a save needs memory too.
 const SPARE_DIVISOR: u64 = 4;
 
 /// The memory of a host, or of its container.
@@ -16,7 +16,7 @@ const SPARE_DIVISOR: u64 = 4;
 pub struct HostMemory {
     /// All of it.
     pub total_bytes: u64,
-    /// The part that programs can still get.
+    /// The memory that processes can still allocate.
     pub available_bytes: u64,
 }
 

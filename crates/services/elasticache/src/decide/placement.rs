@@ -15,14 +15,13 @@ pub struct NodeFacts {
     pub has_engine: bool,
     /// How many members of all caches it runs.
     pub members: usize,
-    /// How many of them are primaries.
+    /// How many primaries the node runs.
     pub primaries: usize,
 }
 
-/// Picks the node of a member: alive and with the engine; in the zone asked for, where that can be had; else where the
-/// fewest of `beside` (the zones of the shard's other members) are; of those where the fewest of `leading` are (of a primary: the
-/// zones of the other shards' primaries, so that no zone takes most of them with it); of those the one with the fewest members,
-/// the fewest primaries, and the first by name.
+/// Picks a live node with the engine for a member. Preferences, in order: the requested zone; the zone with the fewest of
+/// `beside` (the shard's other members); the zone with the fewest of `leading` (other shards' primaries, so that no zone holds
+/// most of them); the fewest members; the fewest primaries; the name.
 #[must_use]
 pub fn decide_placement(
     nodes: &[NodeFacts],

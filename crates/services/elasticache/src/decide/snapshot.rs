@@ -9,7 +9,7 @@ use quorate_base::UnixMillis;
 use crate::decide::endpoints::{Sight, Sights};
 use crate::model::{Cache, MemberNumber, Shard, ShardNumber, Snapshot, Taker};
 
-/// Attempts at one shard.
+/// The most attempts at one shard's snapshot.
 pub const ATTEMPTS_MAX: u32 = 4;
 /// The linear backoff after a failure, per attempt made.
 pub const RETRY_AFTER_MS: u64 = 1_000;
@@ -25,7 +25,7 @@ pub enum Taking {
     Note(ShardNumber, Taker),
     /// All shards are in the archive.
     Complete,
-    /// It cannot be taken.
+    /// The snapshot cannot be taken, for this reason.
     Fail(String),
 }
 
@@ -38,7 +38,7 @@ pub fn decide_taking(
     sights: &Sights,
     now: UnixMillis,
 ) -> Taking {
-    // Keys that are on their way from shard to shard would be in both or in neither.
+    // Wait for resharding to end: a migrating key could be in both shards' snapshots, or in neither.
     let moves = cache.topology.shards.values().any(|shard| {
         let wanted = shard.slots_wanted.as_ref();
         wanted.is_some_and(|wanted| *wanted != shard.slots)
@@ -76,7 +76,7 @@ pub fn decide_taking(
     }
 }
 
-/// The next attempt at a shard that nobody is at, once its time has come; or why there is none.
+/// Plans the next attempt for a shard that no member is snapshotting, after the backoff; or says why there is none.
 fn decide_attempt(
     snapshot: &Snapshot,
     taker: Option<&Taker>,
@@ -128,7 +128,7 @@ fn pick_member(
 }
 
 impl Taker {
-    /// The attempt has failed.
+    /// The state after this attempt has failed.
     #[must_use]
     pub fn failed(&self, failure: String, now: UnixMillis) -> Taker {
         Taker {

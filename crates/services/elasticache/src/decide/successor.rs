@@ -1,7 +1,7 @@
 //! Which replica of a group without cluster mode is to lead.
 //!
-//! The Sentinels decide that for a primary that is silent. Three cases are not theirs: a death that is certain, a change without
-//! loss, which they let go for, and a primary that was gone before they had heard of its replicas from it.
+//! The Sentinels decide that for a silent primary. This module handles three other cases: a certain death, a lossless switchover,
+//! and a primary that vanished before the Sentinels had discovered its replicas.
 //!
 //! Invariants
 //! - Nobody is named while the primary answers or loads, or while Sentinels may elect: only before they begin, or after they had
@@ -63,8 +63,8 @@ pub fn primary_to_watch(cache: &Cache, shard: &Shard) -> Option<SocketAddr> {
     primary.address.filter(|_| wanted)
 }
 
-/// How many Sentinels must agree that a primary is gone for one to replace it: two of the three zones'. One that knows nobody to
-/// promote votes alone: elected itself it would do nothing, and keep the others from it for seconds.
+/// A Sentinel's quorum setting: two of the three zones. A Sentinel that knows no promotable replica only votes: if elected, it
+/// would do nothing, and block the others for seconds.
 #[must_use]
 pub fn quorum(seen: Watched) -> u16 {
     if seen.replicas > 0 { 2 } else { ONLY_VOTES }
@@ -72,7 +72,8 @@ pub fn quorum(seen: Watched) -> u16 {
 
 /// Whether a zone's Sentinel may start to replace a silent primary, which it has considered down for `down_ms`.
 ///
-/// The two that are left would start together. Each would vote for itself, and they would try again only after 4 s.
+/// The two remaining Sentinels would otherwise start together. Each would vote for itself, and they would try again only after 4
+/// s.
 #[must_use]
 pub fn may_start_election(shard: &Shard, zone: &ZoneName, down_ms: u64) -> bool {
     let first = witnesses(shard)
@@ -153,7 +154,7 @@ pub fn decide_successor(
     if let Some(heir) = heir_of_the_dead(shard, reports).filter(|_| handing_over.is_none()) {
         return Some(heir);
     }
-    // Replicas may have been without it long before the Sentinels could first elect.
+    // Count from the node's loss too: replicas may have lost the primary long before the Sentinels could first elect.
     let is_host_there = shard.primary.is_some_and(|to| reports.contains_key(&to));
     if may_elect && !is_host_there && away_ms < FORGOTTEN_LOST_MS {
         return None;
@@ -185,7 +186,7 @@ fn heir_of_the_dead(shard: &Shard, reports: &Reports) -> Option<MemberNumber> {
         .replicas()
         .filter_map(|(number, _)| reports.get(&number));
     let all = replicas.all(|report| report.engine == EngineState::Down || report.primary_lost);
-    // One that has not followed this primary since it started counts in another history.
+    // A replica that has not synced from this primary since its start has an offset from another history.
     let has_copied = |report: &MemberReport| report.is_whole && report.has_epoch == shard.epoch.0;
     let heir = furthest(shard, reports, |report| {
         report.primary_lost && has_copied(report)
@@ -276,7 +277,7 @@ mod tests {
             (vec![(2, lost(5, 2_999)), (3, lost(9, 3_000))], None),
             (vec![(2, lost(5, 3_000)), (3, linked(9))], None),
             (vec![(2, lost(5, 3_000))], Some(2)),
-            // It had handed over already.
+            // The primary had already handed over.
             (
                 vec![(2, report(EngineState::Leading, 5, None)), (3, lost(9, 1))],
                 Some(2),

@@ -48,12 +48,12 @@ pub fn decide_takeover(
         } else if leads(number, shard) {
             None
         } else if is_durable {
-            // The recorded primary has everything too, if it had handed over to one that is gone.
+            // The recorded primary is a candidate too: it has all writes if it had handed over to a member that is gone.
             let mut able = reports.get(number)?.clone();
             able.retain(|member, _| in_sync(member) || shard.primary == Some(*member));
             successor(shard, &able, 0)
         } else {
-            // One that is gone itself, or was started anew, is given up.
+            // Withdraw the designation of a replica that is gone itself, or has restarted.
             let is_able = |to: &MemberNumber| {
                 let report = report(number, *to);
                 report.is_some_and(|r| r.primary_lost || r.engine == EngineState::Leading)
@@ -94,8 +94,8 @@ fn may_promote_now(shard: &Shard, reports: &Reports) -> bool {
     )
 }
 
-/// Of the members that have all that the primary had and have considered it down for so long, the one that is furthest. One that
-/// may have more, and has not said so yet, is waited for: it notices within a second or two, or still hears the primary.
+/// The most advanced of the members that have complete data and have considered the primary down for long enough. Waits for a
+/// member that may be ahead and has not reported the loss: it notices within two seconds, or still hears the primary.
 ///
 /// The recorded primary may be one of them: it was replaced, and its successor was gone before the record heard of it.
 fn successor(shard: &Shard, reports: &Reports, lost_ms_min: u64) -> Option<MemberNumber> {

@@ -6,7 +6,7 @@ pub(crate) enum Withdrawal {
     Kill,
     /// The shard fails over as from a silent host. If the successor fails first, this copy can return.
     Freeze,
-    /// It may have the last copy of a confirmed write.
+    /// Keep the engine running: it may have the last copy of a confirmed write.
     Keep,
 }
 

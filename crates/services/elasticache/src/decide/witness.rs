@@ -7,11 +7,11 @@ use crate::model::{Member, MemberNumber, MemberState, Shard};
 /// The state of the data in a member's memory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CopyState {
-    /// It answers, and has all that it ever confirmed.
+    /// The member answers, and has every write that it ever confirmed.
     Intact,
     /// Its engine has ended, or has restarted and not copied its primary since.
     Lost,
-    /// It does not answer, and may return with its data.
+    /// The member does not answer, and may return with its data.
     Silent,
 }
 

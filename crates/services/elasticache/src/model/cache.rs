@@ -49,13 +49,13 @@ pub struct Cache {
     pub restore_from: Option<String>,
     /// Raised with each change of a Memcached cluster's nodes.
     pub configuration_version: u64,
-    /// Always empty. Earlier versions do not read a record without it.
+    /// Unused and always empty. Earlier versions cannot read a record without this field.
     pub parameters_applied: String,
-    /// Always false, and kept for the same reason: see [`Member::parameters`].
+    /// Unused and always false, but earlier versions need the field. See [`Member::parameters`].
     pub pending_reboot: bool,
     /// Tags.
     pub tags: Vec<Tag>,
-    /// Whether its engines hide CONFIG from clients, as ElastiCache's do: said at its creation, once all hosts knew how.
+    /// Whether its engines hide CONFIG from clients, as ElastiCache's do: set at creation, if all hosts supported it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hides_config: bool,
     /// Whether the controller has found its KMS key locked, and has said so in an event.

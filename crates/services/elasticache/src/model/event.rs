@@ -8,11 +8,11 @@ use quorate_control::{Dated, Record};
 /// One event. Id in the catalog: `{millis:013}-{random}`, so that ids order by time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
-    /// When.
+    /// When the event happened.
     pub at: UnixMillis,
     /// The kind of resource.
     pub source: EventSource,
-    /// Its identifier.
+    /// The resource's identifier.
     pub source_id: String,
     /// One sentence; AWS's where AWS has one.
     pub message: String,

@@ -22,7 +22,7 @@ pub enum Engine {
 }
 
 impl Engine {
-    /// AWS's word.
+    /// The engine's name in AWS's API.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

@@ -27,18 +27,18 @@ pub struct ParameterGroup {
 /// How far one member's engine has taken the settings of its parameter group.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ParametersApplied {
-    /// The [`settings_digest`] of those that it was last given.
+    /// The [`settings_digest`] of the settings that the engine was last given.
     pub digest: String,
-    /// Whether one waits for its next start.
+    /// Whether a setting takes effect only at the engine's next start.
     pub pending_reboot: bool,
-    /// Whether it refuses one.
+    /// Whether the engine refuses a setting.
     pub has_failed: bool,
-    /// Those that it does not get, with the reasons.
+    /// The settings that are not passed to the engine, with the reasons.
     pub without_effect: BTreeMap<String, String>,
     /// The newest revision among the users and the user group that it has loaded; none without a user group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub users: Option<Revision>,
-    /// Which clients its front takes. None without a front: the engine then listens as it was started.
+    /// The TLS mode of the proxy (front) before the engine. None without a front: the engine then listens as it was started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub front: Option<crate::model::Transit>,
     /// The generation of a serverless cache's settings that it has applied.

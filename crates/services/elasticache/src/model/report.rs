@@ -30,13 +30,13 @@ pub struct MemberReport {
     /// How long the primary has been lost.
     #[serde(default)]
     pub primary_lost_ms: u64,
-    /// Of such a replica: whether its primary's port is closed, so that it can get nothing more.
+    /// For a replica that has lost its primary: whether the primary's port is closed, so that no more writes can arrive.
     #[serde(default)]
     pub primary_dead: bool,
     /// Of a cluster's member: whether its engine knows slots that nobody serves.
     #[serde(default)]
     pub uncovered: bool,
-    /// Whether it has all that it ever acknowledged. Agents of earlier versions do not say.
+    /// Whether the engine has every write that it ever acknowledged. Agents of earlier versions do not report this.
     #[serde(default)]
     pub is_whole: bool,
     /// With cluster mode: the newest of the cluster's epochs whose writes it has, as primary or as replica.
@@ -67,7 +67,7 @@ pub struct ReplicationLink {
     pub up: bool,
     /// Whether a full copy is being received.
     pub copying: bool,
-    /// Bytes behind the primary, as far as it told.
+    /// The replica's lag in bytes, as far as it is known.
     pub lag_bytes: Option<u64>,
 }
 
@@ -82,7 +82,7 @@ impl MemberReport {
 /// A node's Sentinels' report on each monitored cache. Key among the node's observations: `WATCH_KEY`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WatchReport {
-    /// By the cache's id.
+    /// The Sentinels' view of each cache, by the cache's id.
     pub caches: BTreeMap<String, Watched>,
 }
 

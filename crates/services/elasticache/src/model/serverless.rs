@@ -28,7 +28,7 @@ pub struct UsageLimit {
 }
 
 impl UsageLimit {
-    /// The maximum, if it binds.
+    /// The maximum, unless it is absent or zero.
     #[must_use]
     pub fn ceiling(self) -> Option<u32> {
         self.maximum.filter(|maximum| *maximum > 0)

@@ -163,7 +163,7 @@ impl Durability {
     /// All values.
     pub const ALL: [Durability; 4] = [Self::Default, Self::Disabled, Self::Async, Self::Sync];
 
-    /// AWS's word.
+    /// The value's name in AWS's API.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -174,7 +174,7 @@ impl Durability {
         }
     }
 
-    /// Whether it promises anything.
+    /// Whether durability is enabled, synchronously or asynchronously.
     #[must_use]
     pub fn is_on(self) -> bool {
         matches!(self, Durability::Async | Durability::Sync)
@@ -186,7 +186,7 @@ impl Durability {
 pub struct LogDelivery {
     /// `slow-log` or `engine-log`.
     pub log_type: String,
-    /// Where to.
+    /// The log's destination.
     pub destination: LogDestination,
     /// `json` or `text`.
     pub format: String,
@@ -204,12 +204,12 @@ pub enum LogDestination {
 /// The authentication of clients.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Auth {
-    /// Everybody who reaches the endpoint.
+    /// No authentication: everybody who reaches the endpoint gets in.
     #[default]
     None,
     /// Clients need the AUTH token, or either of two while it is rotated.
     Token {
-        /// Those that are accepted, the newest first: one, or two.
+        /// The hashes of the one or two accepted tokens, newest first.
         accepted: Vec<TokenHash>,
         /// When the newest was set.
         changed_at: quorate_base::UnixMillis,

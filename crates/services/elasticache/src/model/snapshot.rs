@@ -14,9 +14,9 @@ use crate::model::{CacheKind, MemberNumber, Settings, ShardNumber, SlotRange, Ta
 /// snapshot has the name of one that is gone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
-    /// The cache that it is of; it may be gone.
+    /// The id of the source cache, which may have been deleted.
     pub cache: String,
-    /// The cache's `resource_id`: another cache of its name is another one.
+    /// The source cache's `resource_id`, which distinguishes it from a later cache of the same name.
     pub resource_id: String,
     /// The kind of the source cache.
     pub kind: CacheKind,
@@ -36,7 +36,7 @@ pub struct Snapshot {
     pub takers: BTreeMap<ShardNumber, Taker>,
     /// Tags.
     pub tags: Vec<Tag>,
-    /// The cache cluster that had it, and its zone; none where a cache has several shards.
+    /// The cache cluster that the snapshot was taken from, and its zone; none if the cache has several shards.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub taken_from: Option<(String, ZoneName)>,
     /// When the cache was made.
@@ -80,9 +80,9 @@ impl Snapshot {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SnapshotSource {
-    /// By a user.
+    /// Requested by a user.
     Manual,
-    /// By the daily window: it goes when it is older than the retention.
+    /// Taken in the daily window, and deleted after the retention period.
     Automated,
 }
 

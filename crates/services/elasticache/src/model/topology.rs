@@ -29,7 +29,7 @@ pub struct MemberNumber(pub u16);
 /// A cache's shards.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Topology {
-    /// By number. A Memcached cluster has one.
+    /// The shards by number. A Memcached cluster has one.
     pub shards: BTreeMap<ShardNumber, Shard>,
 }
 
@@ -38,7 +38,7 @@ pub struct Topology {
 pub struct Shard {
     /// The slots that it serves, of a cache with cluster mode.
     pub slots: Vec<SlotRange>,
-    /// Everything that runs for it.
+    /// The shard's members, by number.
     pub members: BTreeMap<MemberNumber, Member>,
     /// The member that takes writes: the first one, from creation on; always none for Memcached.
     pub primary: Option<MemberNumber>,
@@ -65,9 +65,10 @@ pub struct Shard {
 /// The replicas that a durable shard's primary waits for. It adds one after it has begun to wait, and removes one before it stops.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InSync {
-    /// Each has every write that was acknowledged.
+    /// The in-sync replicas, each of which has every acknowledged write.
     pub replicas: BTreeSet<MemberNumber>,
-    /// Raised with each write of the primary's, so that one with an unknown outcome cannot take effect after a later one.
+    /// Incremented each time the primary updates this record, so that an update with an unknown outcome cannot take effect after
+    /// a later one.
     pub version: u64,
 }
 
@@ -143,7 +144,7 @@ pub enum MemberState {
     Placed,
     /// Its engine has answered as what the topology says it is.
     Running,
-    /// It is on its way out: its node ends it and removes its data, then the record loses it.
+    /// The member is being removed: its node stops it and deletes its data, and then it leaves the record.
     Leaving,
     /// The node reports that it cannot run; events say why.
     Failed,

@@ -74,7 +74,8 @@ impl Shard {
         self.in_sync.replicas.clear();
     }
 
-    /// Records whom the primary waits for. Refuses once another member is to take over: that one must have all writes.
+    /// Records the replicas that the primary waits for. Refuses once a takeover is designated, as that member must have all
+    /// writes.
     pub fn wait_for(&mut self, replicas: &BTreeSet<MemberNumber>) -> bool {
         if self.takeover.is_some() {
             return false;
@@ -84,7 +85,7 @@ impl Shard {
         true
     }
 
-    /// Has members leave. Whether any did not before.
+    /// Marks members as leaving. Returns whether any was not already.
     pub fn dismiss(
         &mut self,
         going: impl IntoIterator<Item = MemberNumber>,
@@ -105,7 +106,7 @@ impl Shard {
 }
 
 impl Member {
-    /// Places it on another node, where it begins with nothing.
+    /// Moves the member to another node, where it starts without data.
     pub fn place_anew(&mut self, node: NodeId, now: UnixMillis) {
         self.node = Some(node);
         self.state = MemberState::Placed;
@@ -115,8 +116,8 @@ impl Member {
         self.since = now;
     }
 
-    /// Its engine runs there, since the record's `restarts` were this many. One that is still to copy its primary (`begins`)
-    /// takes part in nothing: it has nothing that anybody could read, or lead with.
+    /// Records that the member's engine listens at `listen`, and was started at this `restarts` count. An engine that awaits its
+    /// first full sync (`begins`) is not used yet: it has no data to serve or to lead with.
     pub fn runs(&mut self, listen: SocketAddr, restarts: u32, begins: bool, now: UnixMillis) {
         self.address = Some(listen);
         self.started = restarts;

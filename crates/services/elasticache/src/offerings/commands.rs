@@ -85,7 +85,7 @@ pub fn is_command(name: &str, allowed: bool) -> bool {
     allowed && COMMANDS.contains(&command) && !second.is_empty() && second.chars().all(plain)
 }
 
-/// Commands that some offered engine lacks, or that no access string can forbid.
+/// Commands that `rename-commands` cannot block, because some offered engine lacks them or no access string can forbid them.
 #[rustfmt::skip]
 const NOT_BLOCKED: &[&str] = &[
     "auth", "blmove", "blmpop", "bzmpop", "copy", "eval_ro", "evalsha_ro", "expiretime", "failover", "fcall", "fcall_ro",

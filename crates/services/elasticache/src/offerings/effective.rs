@@ -112,7 +112,7 @@ fn redis(
             {
                 continue;
             }
-            // Of AWS's own; not the engine's.
+            // These parameters are specific to AWS, and unknown to the engine.
             "rename-commands" | "reserved-memory" | "reserved-memory-percent" => continue,
             // One directive for each class of clients, below. The replicas' output buffer limit depends on the node type.
             name if name.starts_with("client-output-buffer-limit-") => continue,
@@ -212,7 +212,7 @@ fn memcached(
     directives
 }
 
-/// Memcached's help always said that it takes the largest chunk in kibibytes. Older versions took bytes
+/// The first Memcached version that takes the largest chunk size in KiB, as its help always said. Older versions took bytes
 /// (github.com/memcached/memcached/issues/1094).
 const CHUNK_IN_KIB_SINCE: [u64; 3] = [1, 6, 24];
 

@@ -90,7 +90,7 @@ pub fn stands_for(engine: Engine, version: &str, asked: &str) -> bool {
 /// Whether an engine's version reads the data that another one wrote, as a file or as its replica.
 #[must_use]
 pub fn reads_data_of(reader: (Engine, &str), writer: (Engine, &str)) -> bool {
-    // The last format that both engines have. Each has numbered its own since.
+    // The last RDB format that Redis and Valkey share. Each numbers its later formats independently.
     const SHARED: u32 = 11;
     let format = |(engine, version): (Engine, &str)| match version_key(version) {
         key if engine == Engine::Valkey && key >= vec![9] => 80,

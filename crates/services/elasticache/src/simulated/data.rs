@@ -19,7 +19,7 @@ pub(super) struct Data {
     /// The primary that it replicates from; none if it is the primary.
     pub(super) follows: Option<usize>,
     pub(super) linked: bool,
-    /// When its link broke: it tells that as long as it has no other.
+    /// When the replication link broke. The engine reports that until it has a new link.
     pub(super) unlinked_since: Option<u64>,
     /// Since when it has had everything: it followed, or served, since it started.
     pub(super) whole_since: Option<u64>,
@@ -38,7 +38,7 @@ impl AsMut<Data> for Data {
 }
 
 impl Data {
-    /// Of an engine that runs and has everything.
+    /// The state of a running engine with complete data.
     pub(super) fn new(follows: Option<usize>) -> Data {
         Data {
             runs: true,
@@ -54,7 +54,7 @@ impl Data {
         }
     }
 
-    /// Of an engine that does not run, and has nothing.
+    /// The state of a stopped engine without data.
     pub(super) fn lost() -> Data {
         Data {
             runs: false,
@@ -160,7 +160,7 @@ pub(super) fn replicate(
             continue;
         }
         if server.linked {
-            // Writes are in both logs at once.
+            // A linked replica needs no catching up: the model adds each write to both logs at once.
             continue;
         }
         if !source.log.starts_with(&server.log) {
@@ -182,7 +182,7 @@ pub(super) fn replicate(
 pub(super) fn write(all: &mut [impl AsMut<Data>], leader: usize, write: u32, now: u64) -> bool {
     let mut has = [false; MEMBERS];
     has[leader] = true;
-    // As replicas have replicas, as often as there are members.
+    // Repeat once per member, because replication may be chained.
     for _ in 0..MEMBERS {
         for (member, server) in all.iter_mut().enumerate() {
             let data = server.as_mut();

@@ -10,7 +10,7 @@ pub(super) struct Host {
     off_until: Option<u64>,
     /// When it is plugged in again.
     unplugged_until: Option<u64>,
-    /// It does not come back, nor does what was on its disk.
+    /// Whether the host and its disk are permanently lost.
     lost: bool,
 }
 

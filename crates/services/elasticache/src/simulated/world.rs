@@ -42,7 +42,7 @@ pub(super) struct Ran {
     pub(super) confirmed: u64,
     /// Changes of primary.
     pub(super) changes: u64,
-    /// Those of them without an election.
+    /// Changes of primary that happened without an election.
     pub(super) unelected: u64,
     pub(super) story: Vec<String>,
 }

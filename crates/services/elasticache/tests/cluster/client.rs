@@ -89,7 +89,7 @@ impl ClusterClient {
             (at, asking) = match redirection(&failed) {
                 Some(to) => to,
                 None => {
-                    // The whole shard may be elsewhere, as whoever reads CLUSTER SLOTS anew sees.
+                    // Forget all routes to this node: the whole shard may have moved, as a client would learn from CLUSTER SLOTS.
                     self.places.retain(|_, place| *place != at);
                     let what = failed.rsplit(": ").next().unwrap_or_default();
                     *self.other_errors.entry(what.to_owned()).or_default() += 1;

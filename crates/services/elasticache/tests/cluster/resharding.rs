@@ -54,7 +54,7 @@ async fn fill(client: &mut ClusterClient) {
     for at in 0..KEYS {
         client.set(&format!("kept-{at}"), &at.to_string()).await;
     }
-    // The last ones are of all shards: what came before them on the same connection is with the replicas, too.
+    // The last keys cover all shards. Once they are replicated, so are the earlier writes on the same connections.
     for at in KEYS - 20..KEYS {
         let key = format!("kept-{at}");
         client.set_and_wait(&key, &at.to_string()).await;
@@ -155,7 +155,7 @@ fn note_given(cache: &mut Cache) {
     first.slots[0].last = 7_999;
 }
 
-/// The second shard is to have them.
+/// Assigns the slots that the first shard gave away to the second shard.
 fn ask_for_given(cache: &mut Cache) {
     for shard in cache.topology.shards.values_mut() {
         shard.slots_wanted = Some(shard.slots.clone());

@@ -11,7 +11,7 @@ use crate::api::templates;
 use crate::experiment::{Experiment, Progress, Pulse, Resolved, Status};
 use crate::run::run;
 
-/// AWS's quota.
+/// AWS's quota of active experiments.
 const ACTIVE_MAX: usize = 5;
 /// The most experiments kept. The oldest finished ones are evicted first.
 const KEPT_MAX: usize = 200;
@@ -95,7 +95,7 @@ pub(super) async fn get(request: &Request<'_>) -> Result<Value, Refusal> {
     Ok(shape(request, &stored.id, &stored.record))
 }
 
-/// The newest come first.
+/// Lists experiments, newest first.
 pub(super) async fn list(request: &Request<'_>) -> Result<Value, Refusal> {
     let mut all = request.region.catalog.list::<Experiment>().await?;
     if let Some(template) = request.input.experiment_template_id.get() {
@@ -108,7 +108,7 @@ pub(super) async fn list(request: &Request<'_>) -> Result<Value, Refusal> {
     request.page("experiments", all.iter().map(item).collect())
 }
 
-/// An experiment that has ended stays as it is: tests stop theirs when they clean up.
+/// Stops an experiment. An experiment that has ended stays as it is: tests stop theirs when they clean up.
 pub(super) async fn stop(request: &Request<'_>) -> Result<Value, Refusal> {
     let stored = find(request, request.name()).await?;
     let mut experiment = stored.record.clone();
@@ -140,7 +140,7 @@ pub(super) async fn resolved_targets(request: &Request<'_>) -> Result<Value, Ref
     request.page("resolvedTargets", items)
 }
 
-/// The ARN as at AWS, and for programs the figures of the last action on the resource. AWS's shape has only texts.
+/// A resolved target's information: its ARN, as at AWS, and the last action's measurements. AWS's shape allows only strings.
 fn information(experiment: &Experiment, resource: &Resolved) -> Value {
     let found = experiment.actions.values();
     let found = found.filter_map(|a| Some((a.ended_at, a.findings.get(&resource.arn)?)));

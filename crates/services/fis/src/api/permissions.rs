@@ -48,7 +48,7 @@ pub(super) async fn needs(request: &Request<'_>) -> Result<Vec<Need>, Refusal> {
             return Ok(vec![Need::new(action, "*")]);
         }
     };
-    // The ids of templates and of experiments begin differently.
+    // Try both tables: the ids of templates and of experiments have different prefixes, so they cannot collide.
     let catalog = &request.region.catalog;
     let (plan, tags) = catalog
         .read::<Template>(id)
@@ -127,7 +127,8 @@ async fn faults(request: &Request<'_>, plan: &Plan) -> Result<Vec<Need>, Refusal
     Ok(needs)
 }
 
-/// An experiment resolves its targets as it starts, so the resources that match now are those that it can hit.
+/// The permissions needed on a target's resources. An experiment resolves its targets as it starts, so the resources that match
+/// now are those that it can hit.
 async fn on_target(
     request: &Request<'_>,
     target: &Target,

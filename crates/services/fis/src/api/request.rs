@@ -15,7 +15,7 @@ use crate::template::Plan;
 
 const PAGE_ITEMS_MAX: u64 = 100;
 
-/// One call, read.
+/// A parsed API call.
 pub(super) struct Request<'a> {
     pub(super) region: &'a Arc<FisRegion>,
     pub(super) account: &'a AccountId,

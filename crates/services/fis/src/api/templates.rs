@@ -9,7 +9,7 @@ use quorate_control::{Stored, Txn};
 use crate::api::request::{Request, require_same, with};
 use crate::template::Template;
 
-/// AWS's quota.
+/// AWS's quota of experiment templates.
 const TEMPLATES_MAX: usize = 500;
 
 pub(super) async fn create(request: &Request<'_>) -> Result<Value, Refusal> {
@@ -54,7 +54,7 @@ pub(super) async fn list(request: &Request<'_>) -> Result<Value, Refusal> {
     request.page("experimentTemplates", all.iter().map(item).collect())
 }
 
-/// Each field that is given replaces the template's.
+/// Updates a template. Each field that is given replaces the template's.
 pub(super) async fn update(request: &Request<'_>) -> Result<Value, Refusal> {
     let stored = find(request, request.name()).await?;
     let mut plan = request.plan(Some(&stored.record.plan))?;

@@ -143,14 +143,14 @@ impl Performance<'_> {
         Ok(outcome)
     }
 
-    /// The outer error is a fault that could not be undone.
+    /// Injects the fault into one resource, and observes the effect. The outer error is a fault that could not be undone.
     async fn hit(&self, deed: Deed, resource: &Resolved) -> Result<Hit, Trouble> {
         let hold = self.experiment.hold(self.runner.id, self.name, resource);
         let world = &self.runner.region.world;
         let (before, note) = match self.begin(deed, resource, hold.as_ref()).await {
             Ok(begun) => begun,
             Err(why) => {
-                // It may have begun in part.
+                // Undo the fault anyway: its injection may have partly succeeded.
                 if let Some(hold) = &hold {
                     world.undo(hold).await?;
                 }

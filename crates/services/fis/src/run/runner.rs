@@ -229,7 +229,7 @@ impl Runner<'_> {
     }
 }
 
-/// The verdict repeats the findings, so an action that has some is only named.
+/// The failure message of an action. If it has failed findings, the reason is omitted, because the verdict lists them.
 fn failure(name: &str, progress: &Progress) -> String {
     if progress.findings.values().any(|found| !found.has_passed) {
         return format!("The action {name} failed.");

@@ -45,7 +45,7 @@ pub(crate) async fn sweep(region: Arc<FisRegion>) {
 }
 
 async fn listen(region: &FisRegion, before: &Heard) -> Result<Heard, Trouble> {
-    // An idle region's leader is not asked.
+    // Without running experiments, skip the request to the catalog's leader.
     if region.catalog.view().list::<Pulse>()?.is_empty() {
         return Ok(Heard::new());
     }

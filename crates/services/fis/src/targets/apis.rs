@@ -11,7 +11,7 @@ use crate::world::Trouble;
 pub(crate) struct Apis<'a> {
     pub(crate) region: &'a FisRegion,
     pub(crate) account: &'a AccountId,
-    /// Stands for the request's id.
+    /// The experiment's id, which its API calls use as their request id.
     pub(crate) experiment: &'a str,
 }
 

@@ -132,7 +132,7 @@ impl Apis<'_> {
         }
     }
 
-    /// None for a table that is in one region only.
+    /// Describes a global table as a target candidate; none for a table that is in one region only.
     async fn global_table(&self, name: String) -> Result<Option<Candidate>, Refused> {
         let asked = json!({ "TableName": name });
         let described = self.client().dynamodb("DescribeTable", asked).await?["Table"].take();

@@ -16,9 +16,10 @@ use crate::targets::inventory::Candidate;
 use crate::template::{Plan, Selection, Target};
 use crate::world::{Kind, Trouble};
 
-/// Each resource is watched on its own, and its finding is kept in the catalog.
+/// The most resources that one target may resolve to. Each resource is watched on its own, and its finding is kept in the
+/// catalog.
 const RESOURCES_MAX: usize = 20;
-/// Resources that a refusal names as those that exist.
+/// The most existing resources that an error message lists.
 const NAMED_MAX: usize = 5;
 
 /// The resources of each target that an action uses.
@@ -80,7 +81,7 @@ fn has_traits(target: &Target, candidate: &Candidate) -> bool {
         })
 }
 
-/// Takes the first candidates that match. The error goes on from the target's name.
+/// Takes the first candidates that match. An error is the rest of a sentence that begins with the target's name.
 fn select(
     target: &Target,
     known: &ResourceType,

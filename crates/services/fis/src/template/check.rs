@@ -8,11 +8,11 @@ use crate::alarms::alarm_name;
 use crate::offerings::{self, ACTIONS, Parameter, RESOURCE_TYPES, is_foreign, listed};
 use crate::template::record::{Action, Plan, Target};
 
-/// AWS's quotas.
+/// AWS's quotas on a template's contents.
 const ACTIONS_MAX: usize = 20;
 const STOP_CONDITIONS_MAX: usize = 5;
 const NAME_CHARS_MAX: usize = 64;
-/// Every process of a region holds a copy of the catalog.
+/// The size limit of an experiment's definition. Every process of a region holds a copy of the catalog.
 const PLAN_BYTES_MAX: usize = 32 << 10;
 
 impl Plan {
@@ -89,7 +89,8 @@ impl Plan {
         }
         let id = &action.action_id;
         let Some(offer) = offerings::offer(id) else {
-            // Its targets resolve to nothing, so it is skipped or fails as AWS's would without resources.
+            // Accept an action of a service that Quorate lacks. Its targets resolve to nothing, so it is skipped or fails as at
+            // AWS.
             let is_idle = !types.is_empty() && types.values().all(|name| is_foreign(name));
             return require(is_foreign(id) && is_idle, || {
                 let offered = listed(ACTIONS.iter().map(|offer| offer.id));
@@ -111,7 +112,7 @@ impl Plan {
         check_values(name, action)
     }
 
-    /// Each action must be able to start.
+    /// Checks that the actions' start dependencies let each of them start.
     fn check_order(&self) -> Result<(), Refusal> {
         let mut started = BTreeSet::new();
         for _ in 0..self.actions.len() {

@@ -129,7 +129,7 @@ impl Plan {
 }
 
 impl Target {
-    /// None when the mode cannot be read.
+    /// Parses the target's selection mode; none if it is invalid.
     pub(crate) fn selection(&self) -> Option<Selection> {
         if self.selection_mode == "ALL" {
             return Some(Selection::All);
@@ -144,7 +144,7 @@ impl Target {
 }
 
 impl Action {
-    /// None when it has no duration that is allowed.
+    /// The action's duration; none if it is missing or invalid.
     pub(crate) fn duration(&self) -> Option<Duration> {
         let text = self.parameters.get("duration")?;
         let read: jiff::SignedDuration = text.parse().ok().filter(|_| text.starts_with('P'))?;

@@ -61,7 +61,8 @@ pub(super) fn delete(request: &Request<'_>, account: &mut Account) -> Reply {
     })
 }
 
-/// None of these can be created here, but Terraform lists them before it deletes a user or a role.
+/// Lists credentials other than access keys. None can be created here, but Terraform lists them before it deletes a user or a
+/// role.
 pub(super) fn list_other_credentials(request: &Request<'_>, account: &mut Account) -> Reply {
     if request.name().is_ok() {
         request.entity(account)?;

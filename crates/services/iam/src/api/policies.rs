@@ -123,7 +123,7 @@ pub(super) fn list_attached(request: &Request<'_>, account: &mut Account) -> Rep
     request.page("AttachedPolicies", arns.map(|arn| (arn, member(arn))))
 }
 
-/// Without `MaxItems` it answers with one page.
+/// Lists the entities that use a managed policy. Without `MaxItems`, all come on one page.
 pub(super) fn list_holders(request: &Request<'_>, account: &mut Account) -> Reply {
     let arn = request.entity(account)?.arn();
     let input = request.input;
@@ -216,7 +216,7 @@ pub(super) fn get_version(request: &Request<'_>, account: &mut Account) -> Reply
     ])
 }
 
-/// The newest comes first.
+/// Lists a managed policy's versions, newest first.
 pub(super) fn list_versions(request: &Request<'_>, account: &mut Account) -> Reply {
     let policy = request.entity(account)?;
     request.page(

@@ -142,7 +142,7 @@ pub(super) fn truncation(marker: Option<String>) -> impl Iterator<Item = Element
         .chain(marker.map(|marker| Element::text("Marker", marker)))
 }
 
-/// With `is_for_tests`, an unknown key is an administrator's.
+/// Finds the caller's access key. With `is_for_tests`, an unknown key is an administrator's.
 pub(super) fn caller_of(
     directory: &Directory,
     is_for_tests: bool,
@@ -157,7 +157,7 @@ pub(super) fn caller_of(
     }
 }
 
-/// Unlike those of other services, the keys of these tags do not differ by case.
+/// Parses IAM tags. Unlike in other services, their keys are case-insensitive.
 pub(super) fn read_tags(member: &Member<TagList>) -> Result<TagMap> {
     let mut tags = TagMap::new();
     for (key, value) in member.get().into_iter().flat_map(|list| &list.0) {
@@ -175,7 +175,7 @@ pub(super) fn read_tags(member: &Member<TagList>) -> Result<TagMap> {
     Ok(tags)
 }
 
-/// A policy that can be evaluated.
+/// Reads a policy document, and checks that it can be evaluated.
 pub(super) fn read_policy(
     member: &Member<String>,
     kind: PolicyKind,
@@ -187,12 +187,12 @@ pub(super) fn read_policy(
     Ok(text.to_owned())
 }
 
-/// IAM does not count white space.
+/// A policy's size for quotas. IAM does not count white space.
 pub(super) fn size_of_policy(text: &str) -> usize {
     text.chars().filter(|c| !c.is_whitespace()).count()
 }
 
-/// IAM answers with documents in URL encoding.
+/// URL-encodes a policy document, as IAM's responses do.
 pub(super) fn encoded(document: &str) -> String {
     String::from_iter(form_urlencoded::byte_serialize(document.as_bytes())).replace('+', "%20")
 }

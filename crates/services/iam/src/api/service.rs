@@ -26,7 +26,7 @@ const NAMESPACE: &str = "https://iam.amazonaws.com/doc/2010-05-08/";
 pub struct IamService {
     /// The entities.
     pub directory: Arc<Directory>,
-    /// Whether it answers also where `forward` has an endpoint for IAM.
+    /// Whether this service handles IAM calls even if `forward` has an endpoint for IAM.
     pub is_preferred: bool,
     /// Whether an unknown key is an administrator's.
     pub is_for_tests: bool,
@@ -121,7 +121,7 @@ impl Api for IamService {
     type Op = Op;
     type Input = Input;
 
-    /// Entities from before IAM was forwarded, and those of `quorate keys`, stay within reach.
+    /// Decides whether a call is served here or forwarded. Calls on local entities, such as those of `quorate keys`, stay here.
     fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
         let entity = || self.read(parsed)?.own_entity(&*self.directory.account()?);
         if self.is_preferred || entity().is_ok() {
@@ -141,7 +141,8 @@ impl Api for IamService {
 
     async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
         let request = self.read(parsed)?;
-        // As at AWS without MFA. Otherwise a temporary key could make itself a lasting one.
+        // Refuse IAM calls with a `GetSessionToken` key, as AWS does without MFA. Otherwise a temporary key could create a
+        // permanent one.
         if !self.is_for_tests
             && request
                 .caller

@@ -122,7 +122,7 @@ fn credentials(session: &Session, secret: &str) -> Result<Element> {
         .field("Expiration", session.until))
 }
 
-/// As at AWS, a role that does not exist is refused like one that does not trust the caller.
+/// Finds the role to assume. As at AWS, a role that does not exist is refused like one that does not trust the caller.
 fn role<'a>(request: &Request<'_>, account: &'a Account) -> Result<&'a Entity> {
     let caller = &request.caller.permissions.arn;
     let arn = request.input.role_arn.non_empty().unwrap_or("*");

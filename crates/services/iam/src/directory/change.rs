@@ -13,9 +13,9 @@ use crate::error::{Result, within};
 use crate::model::{Entry, Turn};
 
 const TURN: &str = "turn";
-/// Every process of a region holds a copy of the catalog.
+/// The size limit of all IAM entities. Every process of a region holds a copy of the catalog.
 const BYTES_MAX: usize = 8 << 20;
-/// A region that is away for more deletions than this brings the oldest deleted entities back.
+/// The number of deletion tombstones kept. A region that misses more deletions than this resurrects the oldest deleted entities.
 const DELETIONS_KEPT: usize = 5_000;
 const COPY_WAIT: Duration = Duration::from_secs(2);
 const COPY_EVERY: Duration = Duration::from_secs(5);

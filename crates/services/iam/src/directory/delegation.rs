@@ -66,7 +66,8 @@ impl Directory {
     }
 }
 
-/// Conditions cannot be evaluated for a service. So a Deny always counts, and an Allow only if it has none.
+/// Whether a trust policy lets a service assume the role. Conditions cannot be evaluated for a service. So a Deny always counts,
+/// and an Allow only if it has none.
 fn trusts(policy: &Value, service: &str) -> bool {
     let statements = at(policy, "Statement");
     let allows = |statement: &&Value| {

@@ -64,12 +64,12 @@ pub(super) struct State {
     /// The newest entry of each entity.
     pub(super) newest: BTreeMap<String, Entry>,
     pub(super) account: Arc<Account>,
-    /// By token, or else by id.
+    /// The cache of resolved keys, by session token or else by access key id.
     cached: HashMap<String, Arc<AccessKey>>,
 }
 
 impl Directory {
-    /// Changes go to the first of the catalogs that answers.
+    /// Creates a directory over these catalogs. Changes go to the first of the catalogs that answers.
     #[must_use]
     pub fn new(catalogs: Vec<Catalog>) -> Directory {
         let regions = catalogs.iter().map(|_| Followed::default()).collect();
@@ -111,7 +111,7 @@ impl Directory {
     /// The key with this id and session token.
     ///
     /// # Errors
-    /// It is unknown, inactive or expired.
+    /// The key is unknown, inactive or expired.
     pub fn find(&self, id: &str, token: Option<&str>) -> Result<Arc<AccessKey>> {
         let mut state = self.state()?;
         let name = token.unwrap_or(id);

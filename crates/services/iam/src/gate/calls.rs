@@ -24,7 +24,7 @@ use crate::directory::{AccessKey, Directory};
 /// The size limit of the resources and condition keys of one call. Matching takes the product of this and the policies' size.
 const EVALUATED_BYTES_MAX: usize = 512 << 10;
 const TEXT_BYTES_MAX: usize = 4_096;
-/// A replica's region completes a need, and then the region of its key.
+/// The most rounds of resource lookups for one permission: one in a replica's region, then one in its KMS key's region.
 const LOOKUP_ROUNDS_MAX: usize = 2;
 
 /// The setting `policies`.
@@ -72,9 +72,9 @@ impl Caller {
 
 /// Authorizes calls, and records them in the audit trail.
 pub struct Gate {
-    /// The keys.
+    /// The directory of access keys.
     pub directory: Arc<Directory>,
-    /// The records.
+    /// The audit trail.
     pub trail: Arc<Trail>,
     enforcement: Enforcement,
     records_data: bool,
@@ -199,7 +199,7 @@ impl Gate {
         })
     }
 
-    /// Has the owners of resources carry out all lookups, and settles which needs take an Allow.
+    /// Resolves each required permission with its resource's owner, and decides which permissions need an explicit Allow.
     async fn complete(
         &self,
         region: &RegionName,
@@ -257,7 +257,8 @@ impl Gate {
         Ok(())
     }
 
-    /// Records a refusal. For a call that may go on, it returns the record that its answer is to complete.
+    /// Evaluates the policies, and records a refusal in the audit trail. For an allowed call, returns the audit record to
+    /// complete later.
     pub(super) fn decide(&self, case: &Case<'_>) -> Result<Option<Event>, FrontDoorError> {
         let verdict = if self.evaluates(&case.key.permissions) {
             case.verdict()
@@ -341,7 +342,8 @@ impl Case<'_> {
     }
 }
 
-/// JSON protocols have a longer code for a denial, and those with a target have the status 400.
+/// Adapts an error to the call's protocol. JSON protocols have a longer code for a denial, and those with a target header have
+/// the status 400.
 pub(super) fn in_protocol(service: &str, call: &Call, mut error: FrontDoorError) -> FrontDoorError {
     if error.code == "AccessDenied"
         && service != "monitoring"

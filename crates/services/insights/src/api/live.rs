@@ -47,7 +47,8 @@ impl Api for SessionsService {
                 .needs_for(call, "DescribeDimensionKeys", id, &DIMENSIONS.each_ref())
                 .await;
         }
-        // Policies give `pi:*` to readers, so this takes the permission that ends all sessions.
+        // Ending a session needs the RDS permission that could end all sessions, because policies often give `pi:*` to mere
+        // readers.
         let instance = self.0.region(call)?.instance(id).await?;
         let arn = format!(
             "arn:aws:rds:{}:{}:db:{}",

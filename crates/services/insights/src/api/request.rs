@@ -11,7 +11,7 @@ use crate::query::{DIMENSIONS, Dimension, Group};
 
 pub(super) const METRICS: [&str; 2] = ["db.load", "db.sampledload"];
 const PERIODS_S: [u64; 5] = [1, 60, 300, 3_600, 86_400];
-/// A request without a period gets the shortest one that gives no more points.
+/// A request without a period gets the shortest period that yields at most this many data points.
 const POINTS_DEFAULT: u64 = 350;
 const POINTS_MAX: u64 = 4_000;
 const QUERIES_MAX: usize = 15;
@@ -97,7 +97,7 @@ impl Query {
 }
 
 impl Input {
-    /// Those of `GetResourceMetrics`, or the one of `DescribeDimensionKeys`.
+    /// The metric queries of `GetResourceMetrics`, or the single query of `DescribeDimensionKeys`.
     pub(super) fn queries(&self) -> Result<Vec<Query>, Refusal> {
         if let Some(metric) = self.metric.cloned() {
             return Ok(vec![Query {
@@ -146,7 +146,7 @@ impl Input {
         Ok(all)
     }
 
-    /// Widened to whole periods.
+    /// The request's time range, widened to whole periods.
     pub(super) fn span(&self) -> Result<Span, Refusal> {
         let start_s = *self.start_time.required()? as u64;
         let end_s = self.end_time.required()?.ceil().min(u32::MAX.into()) as u64;

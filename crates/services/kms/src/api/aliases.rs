@@ -110,7 +110,7 @@ impl Request<'_> {
                 });
                 (id, shown)
             });
-        // The other endpoint lists managed keys of its own.
+        // Omit our AWS-managed aliases when merging with the forwarded endpoint, which lists its own.
         let managed = MANAGED
             .into_iter()
             .filter(|_| !self.is_joined())

@@ -23,7 +23,7 @@ const OPERATIONS: &[&str] = &[
 ];
 
 impl Request<'_> {
-    /// By their kinds. Terraform sends the kind that is not meant as an empty map.
+    /// The request's grant constraints, by kind. Terraform sends the kind that is not meant as an empty map.
     pub(super) fn constraints(&self) -> Result<BTreeMap<String, EncryptionContext>, Refusal> {
         let mut asked: BTreeMap<String, EncryptionContext> =
             self.input.constraints.parse()?.unwrap_or_default();
@@ -77,7 +77,7 @@ impl Request<'_> {
         let stored = self.enabled_key(&self.key_by_id(&self.input.key_id)?.id)?;
         let grant = self.asked_grant()?;
         let mut grants = stored.record.access.grants.clone();
-        // A name makes the call safe to repeat.
+        // Creating a named grant is idempotent.
         let is_same = |known: &Grant| {
             !grant.name.is_empty()
                 && *known

@@ -10,7 +10,7 @@ use super::refusal::{invalid_state, quota};
 use super::request::{MANAGED, Request};
 use crate::key::{KeyState, KmsKey, Material, SYMMETRIC, days_after};
 
-/// Every process of a region holds a copy of the catalog.
+/// The most KMS keys in a region. Every process of a region holds a copy of the catalog.
 const KEYS_MAX: usize = 2_000;
 const DESCRIPTION_CHARS_MAX: usize = 8_192;
 

@@ -49,7 +49,7 @@ impl Request<'_> {
                 Ok((key, id)) => on_key(self.view(), operation, &key)?.under(Some(
                     key.record.access.grants[id].retirement(self.call.account.as_str()),
                 )),
-                // The call itself gives this error.
+                // Ignore the lookup's error here: the handler reports it after authorization.
                 Err(_) => own()?,
             },
             Op::DescribeKey
@@ -69,7 +69,8 @@ impl Request<'_> {
         }])
     }
 
-    /// A key that does not exist is authorized by its name, so that a caller without permissions is refused either way.
+    /// The permission needed for an operation on a key. A key that does not exist is authorized by its name, so that a caller
+    /// without permissions is refused either way.
     fn need(&self, operation: &str, name: Option<&str>) -> Result<Need, Refusal> {
         let name = name.unwrap_or("*");
         match self.any_key(name) {
@@ -88,7 +89,8 @@ impl Request<'_> {
         self.with_context(self.need(operation, cipher.key.text())?, cipher)
     }
 
-    /// The ciphertext names its key. The request's own name for it counts only if it is that key's.
+    /// The permission needed to decrypt, on the key that the ciphertext names. The request's key name is used only if it means
+    /// that key.
     fn opening_need(&self, operation: &str, cipher: Cipher<'_>) -> Result<Need, Refusal> {
         let actual = self.need(operation, self.ciphertexts_key().ok().as_deref())?;
         let named = self.encryption_need(operation, cipher)?;

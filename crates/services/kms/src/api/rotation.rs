@@ -24,7 +24,7 @@ impl Request<'_> {
             .within(90..=2_560)?
             .unwrap_or(365);
         let stored = self.rotatable_key()?;
-        // A tool that repeats this call must not put the rotation off for ever.
+        // Keep the period's start, so that a tool that repeats this call does not postpone the rotation forever.
         let since = stored
             .record
             .rotation

@@ -17,7 +17,7 @@ use crate::api::model::{Input, Op};
 use crate::key::{KeyState, KmsKey};
 use crate::names::find;
 
-/// The largest request parameter is a policy of 32 KiB, which JSON may escape.
+/// The size limit of a request's body. The largest request parameter is a policy of 32 KiB, which JSON may escape.
 const BODY_BYTES_MAX: usize = 256 << 10;
 
 /// KMS, in all regions that this gateway serves.
@@ -27,7 +27,7 @@ pub struct KmsService {
 }
 
 impl KmsService {
-    /// `is_forwarded` says whether another endpoint has the keys that these regions lack.
+    /// Creates the service. `is_forwarded` says whether another endpoint has the keys that these regions lack.
     pub fn new(
         regions: impl IntoIterator<Item = (RegionName, Catalog)>,
         is_forwarded: bool,
@@ -97,12 +97,13 @@ async fn dispatch(request: Request<'_>) -> Reply {
     }
 }
 
-/// New keys are made at the other endpoint, whose services need them. Keys from before KMS was forwarded stay here.
+/// Decides whether a call is served here or forwarded. New keys are made at the forwarded endpoint, whose services need them.
+/// Keys from before KMS was forwarded stay here.
 fn side(request: &Request<'_>) -> Result<Side, Refusal> {
     let input = request.input;
     let members = [&input.key_id, &input.target_key_id, &input.alias_name];
     for name in members.into_iter().filter_map(Member::text) {
-        // Terraform compares a table's key with this answer.
+        // Describe DynamoDB's default key here, because Terraform compares a table's key with this answer.
         let is_of_tables = request.operation == Op::DescribeKey
             && request.arn_of(name) == request.arn("alias/aws/dynamodb");
         if is_of_tables || find::<KmsKey>(request.view(), name)?.is_some() {

@@ -11,7 +11,7 @@ use crate::{KeyError, Lock};
 
 const ID: &str = "00000000-0000-4000-8000-000000000000";
 const ARN: &str = "arn:aws:kms:us-east-1:123456789012:key/00000000-0000-4000-8000-000000000000";
-/// Made with the second of the key's three materials.
+/// A released ciphertext, encrypted with the second of its key's three materials.
 const BLOB: &[u8] = include_bytes!("../../fixtures/ciphertext-1");
 
 /// Reads a record, and checks that it is written back unchanged.

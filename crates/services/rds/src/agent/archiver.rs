@@ -98,12 +98,12 @@ struct Run {
     /// The folder and the number of the next file.
     folders: u64,
     number: u64,
-    /// When that folder was begun.
+    /// When the current archive folder was started.
     folder_since: UnixMillis,
     offset: LogOffset,
     /// Up to where the log is archived.
     at: LogPlace,
-    /// All that was acknowledged before this is archived; none before the chain's first file.
+    /// Every commit acknowledged before this time is archived; none before the chain's first file.
     until: Option<UnixMillis>,
     /// The engine's report on its transactions at the last archiving.
     ended: String,
@@ -127,7 +127,7 @@ impl Member {
         Ok(quorate_backup::open_chain(&chains).map(|chain| chain.until))
     }
 
-    /// Has the log of the engine that leads archived, where its instance is backed up.
+    /// Keeps the primary's log archiver running, if its instance has backups.
     pub(crate) fn keep_archiving(&mut self, assignment: &Assignment) -> Result<(), EngineError> {
         let archive = self
             .host
@@ -177,7 +177,7 @@ impl Member {
                 };
                 match ended {
                     Err(ArchiverError::Overruled) => return,
-                    // The sooner the next chain begins, the less cannot be restored.
+                    // Start the next log chain at once, to keep the gap in the PITR window short.
                     Err(ArchiverError::ChainEnded) => continue,
                     Err(error) => {
                         tracing::warn!(resource = %own_id, %error, "the log is not archived")
@@ -225,7 +225,7 @@ impl Run {
             ended: String::new(),
         };
         if begins {
-            // An engine keeps nothing for an archive that does not take a first file.
+            // Start the chain with an empty file: the engine retains no log for an archive that cannot store even that.
             run.source.server.release_archived(&run.at).await?;
             let nothing = Logged {
                 parts: Vec::new(),
@@ -251,7 +251,7 @@ impl Run {
                 return Err(ArchiverError::ChainEnded);
             }
             polled?;
-            // Idle instances share a sync of the catalog. Busy ones stay spread out.
+            // Idle instances poll on a common tick, so that their catalog writes share an fsync. Busy ones stay spread out.
             if self.offset == before {
                 next_tick(POLL_EVERY).await;
             } else {
@@ -390,7 +390,7 @@ impl Run {
         Ok(())
     }
 
-    /// Whether so much waits for the archive that it is given up.
+    /// Whether the archiving backlog is so large that the unarchived log must be given up.
     async fn is_behind(&self) -> Result<bool, ArchiverError> {
         let (end, _) = self.source.server.mark(&self.source.copy).await?;
         let is_behind = self.source.server.unarchived_bytes(&self.at, &end)? > BEHIND_BYTES_MAX;

@@ -37,7 +37,7 @@ pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
     );
 }
 
-/// Whether the engine was given the request.
+/// Delivers a cancel request if that is safe, and returns whether the engine got it.
 async fn deliver(host: &AgentHost, question: &CancelQuestion) -> Result<bool, String> {
     let read = host.catalog.view().read::<Instance>(&question.instance);
     let stored: Option<Stored<Instance>> = read.map_err(|e| e.to_string())?;

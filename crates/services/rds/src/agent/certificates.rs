@@ -40,7 +40,7 @@ impl Certificates {
                 && paths.server_tls().cert.exists()
             {
                 write_server(host, paths, &trust)?;
-                // A backup's tool may be reading the client's files.
+                // Rewrite the client certificate only if it must change: a backup tool may be reading its files.
                 if !self
                     .current
                     .as_ref()

@@ -21,13 +21,13 @@ const NODE_STOP_TIMEOUT: Duration = Duration::from_secs(20);
 /// Why a step was not done. It is tried again.
 #[derive(Debug, thiserror::Error)]
 pub enum StepError {
-    /// The engine, its folder or its tools.
+    /// An operation on the engine, its folder or its tools failed.
     #[error(transparent)]
     Engine(#[from] EngineError),
     /// The engine that is to be copied does not answer.
     #[error("the source does not answer: {0}")]
     Source(EngineError),
-    /// The catalog.
+    /// A catalog operation failed.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
     /// The requested configuration cannot be worked out.
@@ -157,7 +157,7 @@ impl Driven for Member {
         self.note_failure(&error).await;
     }
 
-    /// A leader writes its last checkpoint, a follower just ends.
+    /// Stops the engine when the node shuts down. A primary writes a shutdown checkpoint; a follower just exits.
     async fn end(mut self) {
         let Some(engine) = &self.engine else { return };
         let stopped = engine.server.stop(StopMode::Fast, NODE_STOP_TIMEOUT).await;
@@ -169,7 +169,7 @@ impl Driven for Member {
 }
 
 impl Member {
-    /// How soon a member that is as it should be is polled again.
+    /// Chooses the polling pace of a member that is in its desired state.
     fn pace(&self, assignment: &Assignment, facts: &MemberFacts) -> Progress {
         let instance = assignment.instance();
         let is_alert = self
@@ -182,7 +182,7 @@ impl Member {
         }
         let is_protected =
             !assignment.wants_standby() || (facts.in_sync && (!facts.leads || self.sync.is_well));
-        // A client that creates a logical slot, or a user beside IAM logins, waits for the next poll.
+        // Some engines need frequent polls: creating a logical slot, or a user while IAM logins are on, waits for the next poll.
         let records_slots = self
             .engine
             .as_ref()
@@ -233,7 +233,7 @@ impl Member {
 /// The kind of permit that a step needs, if it is heavy.
 fn work_of(step: &MemberStep, facts: &MemberFacts) -> Option<Work> {
     match step {
-        // Commits wait for a standby in sync, and its primary gives it up if it is late.
+        // An in-sync standby skips the queue: commits wait for it, and its primary drops it if it is late.
         MemberStep::StartFollower(_) if facts.leads || facts.in_sync => None,
         MemberStep::StartLeader | MemberStep::StartFollower(_)
             if facts.ever_served && (facts.leads || facts.is_replica) =>

@@ -150,14 +150,14 @@ pub(crate) trait InstanceServer: SqlServer {
         assignment: &Assignment,
     ) -> Result<(), StepError>;
 
-    /// The engine's part of a round while it leads.
+    /// Runs the engine-specific part of a primary's supervision round.
     async fn lead_round(
         self: Arc<Self>,
         member: &mut Member,
         assignment: &Assignment,
     ) -> Result<Progress, StepError>;
 
-    /// The engine's part of a round while it follows.
+    /// Runs the engine-specific part of a follower's supervision round.
     async fn follow_round(
         self: Arc<Self>,
         member: &mut Member,

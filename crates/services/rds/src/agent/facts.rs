@@ -10,7 +10,7 @@ use crate::agent::upgrading::Upgrading;
 use crate::decide::member::{CopyFacts, EngineFacts, Lineage, MemberFacts};
 use crate::model::{Instance, MemberState, Role};
 
-/// An instance's own lineage.
+/// The history that an instance's primary writes: its resource id and its current epoch.
 pub(crate) fn lineage(instance: &Instance) -> Lineage {
     Lineage {
         resource_id: instance.resource_id.clone(),
@@ -78,7 +78,7 @@ impl Member {
         })
     }
 
-    /// Notes on disk whose history the copy continues, and as what.
+    /// Records on disk which instance and epoch the copy continues, and in which role.
     pub(crate) fn mark(
         &self,
         assignment: &Assignment,

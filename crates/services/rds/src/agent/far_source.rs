@@ -46,7 +46,7 @@ impl AgentHost {
 }
 
 impl Member {
-    /// Gives `poll` its source, if that is in another region and can be followed.
+    /// Adds a replica's source to the member's assignment, if the source is in another region and can be followed.
     pub(super) async fn reach_far_source(
         &mut self,
         assignment: &mut Assignment,

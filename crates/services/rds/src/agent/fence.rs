@@ -32,7 +32,8 @@ pub(super) async fn forward_lease(
     loop {
         let is_fenced = *fenced.borrow_and_update();
         let end = *until.borrow_and_update();
-        // The guard has frozen it then. A renewal brings the view up to date, so a promotion meanwhile shows there.
+        // Past the last deadline, the guard has frozen the engine. A renewal updates the view, so any promotion meanwhile is
+        // visible.
         if given.is_some_and(|given| given <= Instant::now()) {
             if !is_primary(&host, &resource_id) {
                 server.process().kill().await;

@@ -83,7 +83,7 @@ impl AgentHost {
             .ok_or_else(|| SnapshotError::NoArchive(self.config.node.to_string()))
     }
 
-    /// True if the engine's tool has yet to prepare the data.
+    /// Unpacks a snapshot. True if the engine's tool has yet to prepare the data.
     async fn unpack(
         &self,
         object: &SnapshotObject,

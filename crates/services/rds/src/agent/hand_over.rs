@@ -15,7 +15,7 @@ use crate::model::Instance;
 
 /// How long the replaced primary gets to send what it has written.
 const SENDING: Duration = Duration::from_millis(50);
-/// How long its successor waits for its end.
+/// How long the new primary waits for the old primary's stream to end.
 const RECEIVING_MAX: Duration = Duration::from_millis(300);
 const POLL_EVERY: Duration = Duration::from_millis(5);
 

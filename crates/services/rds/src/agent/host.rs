@@ -112,13 +112,13 @@ impl AgentHost {
         }
     }
 
-    /// With an archive for snapshots.
+    /// Sets the archive for snapshots.
     #[must_use]
     pub fn with_archive(self, archive: Option<Archive>) -> AgentHost {
         AgentHost { archive, ..self }
     }
 
-    /// With a recorder whose samples are kept.
+    /// Sets the recorder for metrics.
     #[must_use]
     pub fn with_recorder(self, recorder: Recorder) -> AgentHost {
         AgentHost { recorder, ..self }
@@ -153,7 +153,7 @@ impl AgentHost {
         self.installs.read().expect(UNBROKEN).clone()
     }
 
-    /// Takes note of engines that have come or gone, and tells the catalog. Servers that run go on with theirs.
+    /// Updates the installed engines, and registers them in the catalog. Running servers keep their programs.
     ///
     /// # Errors
     /// The catalog could not be updated.

@@ -16,10 +16,10 @@ use crate::model::{
     EngineInquiry, EngineParameters, EngineVersion, ParameterContext, ParameterSpec,
 };
 
-/// After so long, another node takes over an inquiry: the first one may be gone.
+/// After this long, another node takes over a request to describe an engine's parameters: the first may be gone.
 const TAKEN_FOR_MS: u64 = 45_000;
 const RETRY: Duration = Duration::from_secs(1);
-/// The catalog holds some 700 descriptions for each version.
+/// The length limit of a parameter's description. The catalog holds some 700 descriptions for each version.
 const DESCRIPTION_CHARS_MAX: usize = 240;
 
 /// Answers inquiries about this host's engines, for ever.
@@ -29,7 +29,7 @@ pub(super) async fn answer_inquiries(host: &AgentHost) {
         wakeup.mark_unchanged();
         match answer_one(host).await {
             Ok(()) => {}
-            // Another node has taken it.
+            // Another node has claimed the request.
             Err(error) if error.is_conflict() => {}
             Err(error) => {
                 tracing::warn!(%error, "an inquiry about an engine's parameters was not answered")

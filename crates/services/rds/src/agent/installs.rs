@@ -13,9 +13,9 @@ use crate::offerings::{PRELOAD_LIBRARIES, Program};
 /// The engines found on a host. Where one has none, the node runs none of it and says so.
 #[derive(Debug, Clone, Default)]
 pub struct Installs {
-    /// PostgreSQL's, newest version first.
+    /// The PostgreSQL installations, newest version first.
     pub postgres: Vec<PostgresInstall>,
-    /// MySQL's and MariaDB's, newest version first.
+    /// The MySQL and MariaDB installations, newest version first.
     pub mysql: Vec<MysqlInstall>,
 }
 

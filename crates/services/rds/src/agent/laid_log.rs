@@ -21,14 +21,14 @@ use crate::model::RestoreLog;
 pub(super) enum Layout<'a> {
     /// PostgreSQL's, in a data folder.
     Wal(&'a Path),
-    /// A binary log, with a folder for each leg.
+    /// A binary log, with a folder for each primary's stretch of it.
     Binlog(&'a Path),
 }
 
 /// The part of an archived log that was written to disk.
 #[derive(Default)]
 pub(super) struct Laid {
-    /// The legs of a binary log.
+    /// The stretches of a binlog, each written by one primary.
     pub(super) legs: Vec<BinlogLeg>,
     /// Whether it has a transaction later than the restore target.
     pub(super) goes_beyond: bool,

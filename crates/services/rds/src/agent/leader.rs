@@ -47,7 +47,7 @@ impl Member {
             self.restarts_as = None;
         }
         if !instance.topology.is_followable() {
-            // Its checkpoint and its archive can wait until the other failovers on this node are done.
+            // On a busy node, the new primary's checkpoint and archiving wait until the other failovers are done.
             let polling = self.host.lease.polling();
             if polling.is_crowded() && polling.is_alert(|_| true) {
                 self.tell_leading(assignment);
@@ -96,7 +96,7 @@ impl Member {
             }
             keep_up_if_it_can(server.as_ref(), assignment).await;
         }
-        // Users cannot remove the publications and subscriptions that came with a backup.
+        // Drop the blue/green publications and subscriptions that came with a backup: users cannot remove them.
         if assignment.instance().restore.is_some()
             && let Err(error) = server.cutover().unlink().await
         {
@@ -184,7 +184,7 @@ impl Member {
         Ok(true)
     }
 
-    /// Lets others follow, and writes that they may.
+    /// Prepares the primary for followers, and records in the catalog that they may connect.
     async fn become_followable(
         &mut self,
         assignment: &Assignment,
@@ -228,7 +228,7 @@ impl Member {
         Ok(true)
     }
 
-    /// Has the engine take the password that is asked for, when it has another one. True when it had.
+    /// Applies the requested master password if the engine has another. Returns true if it changed.
     pub(crate) async fn keep_password(
         &self,
         assignment: &Assignment,
@@ -257,7 +257,7 @@ pub(super) fn space_is_below(path: &std::path::Path, bytes: u64) -> bool {
         .is_ok_and(|fs| fs.blocks_available() * fs.fragment_size() < bytes)
 }
 
-/// An earlier version may have made the engine's data. An engine that cannot be changed serves all the same.
+/// Updates the objects that an earlier release created in the engine. If that fails, the engine serves anyway.
 pub(crate) async fn keep_up_if_it_can(server: &dyn SqlServer, assignment: &Assignment) {
     if let Err(error) = server
         .keep_up(&assignment.instance().settings.master_username)

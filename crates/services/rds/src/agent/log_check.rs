@@ -22,11 +22,12 @@ use crate::decide::member::CopyFacts;
 use crate::model::Behind;
 
 const METHOD: &str = "rds.log-end";
-/// How long a standby's node is waited for. The disk's stamp has vouched for all but the last seconds.
+/// The timeout for the standby's node to report its log's end. The disk stamp already detects all but the last seconds of a
+/// rollback.
 const STANDBY_WAIT: Duration = Duration::from_secs(3);
 const RETRY: Duration = Duration::from_millis(100);
 
-/// The end of a copy's log. Those of a primary and its standby in sync compare.
+/// The end position of a copy's log. The positions of a primary and its in-sync standby are comparable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct LogEnd(pub(crate) u64);
 

@@ -70,7 +70,7 @@ impl AgentHost {
         let (Some(install), Some(desk)) = (able, self.token_desk(member)) else {
             return TokenLogins::Refused;
         };
-        // Until the server was asked: the master user is the one that makes the others.
+        // Until the server is queried, assume that only the master user creates roles, and so must keep its password login.
         let is_member = install.version().major >= MAKERS_ARE_MEMBERS_SINCE;
         let password_users = is_member.then(|| master_user.to_owned());
         TokenLogins::Asked {

@@ -20,7 +20,7 @@ use crate::logs::{
 /// The interval between checks of the logs' sizes. A check also runs at the start of each hour.
 const KEEP_EVERY: Duration = Duration::from_secs(5);
 const HOUR_MS: u64 = 3_600_000;
-/// Lines that are given where nobody says how many, nor from where on: as many as RDS gives.
+/// The number of lines returned if a request gives neither a count nor a marker, as in RDS.
 const LATEST_LINES: usize = 10_000;
 
 /// Answers questions about log files.
@@ -110,7 +110,7 @@ fn read(
     let portion = match piece.at {
         LogPosition::Latest => log.read_last(part, lines_max.unwrap_or(LATEST_LINES))?,
         LogPosition::After(mark) if mark.log == own => log.read(part, mark.at, lines_max)?,
-        // A mark of another log says nothing of this one: after a failover a reader gets all of the new primary's.
+        // A marker from another log is meaningless here, so after a failover a client reads the new primary's log from the start.
         LogPosition::Beginning | LogPosition::After(_) => log.read(part, part.from, lines_max)?,
     };
     Ok(LogAnswer::Piece {
@@ -131,7 +131,7 @@ fn number_of(node: &NodeId, log: &OpenLog) -> u32 {
 
 /// Keeps the logs of this node's members within bounds, for ever.
 pub(crate) async fn keep(host: &AgentHost) {
-    // Members whose logs cannot be kept: told once.
+    // The members whose log maintenance has failed, so that each is reported only once.
     let mut troubled = BTreeSet::new();
     let folders = [host.config.folder.clone(), host.config.clusters.clone()];
     loop {

@@ -56,7 +56,7 @@ pub(crate) struct Engine {
     /// The upkeep of PostgreSQL's logical replication slots, on a primary and on a standby.
     pub(crate) slot_recorder: SlotRecorder,
     pub(crate) slot_retention: SlotRetention,
-    /// Whether it may only run while the node holds its lease.
+    /// Whether the engine may run only while the node holds its lease.
     fenced: watch::Sender<bool>,
     forwarder: AbortHandle,
 }
@@ -100,7 +100,7 @@ impl Engine {
         }
     }
 
-    /// From here on the engine is frozen when the node's lease runs out; or no longer is.
+    /// Sets whether the engine is frozen when the node's lease expires.
     pub(crate) fn fence(&self, fenced: bool) {
         self.fenced
             .send_if_modified(|now| std::mem::replace(now, fenced) != fenced);
@@ -146,7 +146,7 @@ pub(crate) struct Member {
     /// Notified when a background copy, snapshot or upgrade step finishes.
     pub(crate) grown: Arc<Notify>,
     pub(crate) tries: Tries,
-    /// Whether the copy that is being made has had its event.
+    /// Whether the event about this member's lost copy has been emitted.
     pub(crate) is_loss_reported: bool,
     pub(crate) starts: Starts,
     pub(crate) last_step: Option<MemberStep>,

@@ -58,7 +58,7 @@ pub async fn report_metrics(host: Arc<AgentHost>) {
     }
 }
 
-/// The reference is weak, because an engine ends when its owner lets go of it.
+/// Reports one engine's metrics. The reference is weak, because an engine ends when its owner lets go of it.
 async fn watch(host: Arc<AgentHost>, resource_id: String, server: std::sync::Weak<dyn SqlServer>) {
     let mut last = Last::default();
     loop {
@@ -76,7 +76,7 @@ async fn watch(host: Arc<AgentHost>, resource_id: String, server: std::sync::Wea
     }
 }
 
-/// None for a standby, which users do not see.
+/// The DB instance that an engine's metrics belong to; none for a standby, which users do not see.
 fn named(host: &AgentHost, resource_id: &str) -> Result<Option<Named>, CatalogError> {
     let view = host.catalog.view();
     let node = &host.config.node;

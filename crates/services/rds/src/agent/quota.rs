@@ -25,10 +25,10 @@ use crate::model::{Event, EventCategory};
 use crate::offerings::InstanceClass;
 
 const REST_MIN: Duration = Duration::from_millis(40);
-/// Measuring takes one part in so many of the time, unless that means a longer rest than `SLOW_REST`.
+/// Measuring takes about 1/N of the time, unless that means a longer rest than `SLOW_REST`.
 const REST_FACTOR: u32 = 5;
 const SLOW_REST: Duration = Duration::from_secs(1);
-/// A job that retries must not flood the events.
+/// The minimum interval between events, so that a job that retries does not flood them.
 const EVENTS_APART: Duration = Duration::from_secs(60);
 /// An Aurora member has twice its class's memory for temporary files, and at least this.
 const LOCAL_GIB_MIN: u32 = 20;
@@ -44,7 +44,7 @@ pub(super) fn local_storage(host: &AgentHost, class: Option<&InstanceClass>) -> 
     }
 }
 
-/// The watch over one server. Dropping it ends the watch.
+/// Enforces one server's quota of temporary files, until dropped.
 #[derive(Debug)]
 pub struct Quota {
     _tasks: JoinSet<()>,
@@ -125,7 +125,7 @@ impl Watch {
         let bytes_max = space.session_bytes_max(files);
         if !space.is_outgrown(before, files) {
             let left = bytes_max.saturating_sub(files.session_bytes);
-            // A busy server answers slowly, and needs the watch most.
+            // Slow down only if the files are unchanged: a busy server answers slowly, but needs monitoring most.
             let thrift = if files == before {
                 took * REST_FACTOR
             } else {
@@ -147,7 +147,7 @@ impl Watch {
             );
             self.tell(message, EventCategory::LowStorage);
         }
-        // The ended sessions' last growth counts against nobody else.
+        // Measure again, so that the ended sessions' last growth is not blamed on other sessions.
         self.before = Some(self.server.temporary_files().await?);
         Ok(REST_MIN)
     }

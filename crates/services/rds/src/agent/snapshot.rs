@@ -90,7 +90,7 @@ impl Member {
         let next = waiting
             .into_iter()
             .min_by_key(|snapshot| snapshot.record.created_at);
-        // A seed runs under its follower's permit.
+        // A snapshot that seeds a follower does not queue: it runs under that follower's permit for heavy work.
         let work = next
             .as_ref()
             .filter(|next| next.record.replica.is_none())
@@ -142,7 +142,7 @@ impl Member {
             archived: backup.end.as_ref(),
         };
         let source = server.snapshot_source(self, assignment, wanted).await?;
-        // A backup that a trial could not restore may be damaged.
+        // Share no data with earlier snapshots after a failed trial restore: they may be damaged.
         let is_suspect = backup.trial.is_some_and(|trial| trial.failure.is_some());
         let earlier = self.newest_in_packs()?.filter(|_| !is_suspect);
         let attempt = Attempt {

@@ -44,7 +44,7 @@ pub(crate) struct Start {
     pub(crate) upstream: Option<Upstream>,
     /// The follower that its commits wait for.
     pub(crate) waits_for: Option<String>,
-    /// Whether it may only run while the node holds its lease.
+    /// Whether the engine may run only while the node holds its lease.
     pub(crate) fenced: bool,
 }
 
@@ -136,7 +136,7 @@ impl Member {
             .await
     }
 
-    /// Whether what happens to this member happens to the instance.
+    /// Whether this member's state determines the whole instance's status.
     fn speaks_for(&self, assignment: &Assignment) -> bool {
         let topology = &assignment.instance().topology;
         topology.role_of(&self.host.config.node) == Some(Role::Primary)

@@ -31,7 +31,7 @@ impl Analyzing {
         }))
     }
 
-    /// Whether it is over; then it is not asked again.
+    /// Whether the statistics have been gathered. Must not be called again after it returns true.
     ///
     /// # Errors
     /// Why statistics are missing: begin anew.

@@ -103,7 +103,7 @@ impl Member {
         Ok(newest.is_some_and(|newest| newest.record.topology == *seen))
     }
 
-    /// The member is in no record. Only when a quorum confirms that is its copy removed.
+    /// Removes the copy of a member that is in no record, once a quorum read confirms that.
     pub(crate) async fn leave_when_gone(&mut self) -> Result<Progress, StepError> {
         let instances = self.host.catalog.list::<Instance>().await?;
         let node = &self.host.config.node;
@@ -117,7 +117,7 @@ impl Member {
         let mut instances = instances.iter().map(|stored| &stored.record);
         let instance = instances.find(|i| i.resource_id == self.resource_id);
         if instance.is_some_and(|instance| !may_forget_copies(instance)) {
-            // The standby that took its place is not whole yet.
+            // Keep this copy until the standby that replaces it is complete.
             return Ok(Progress::Waiting);
         }
         tracing::info!(resource = %self.resource_id, "this copy is no longer needed: it is removed");
@@ -277,7 +277,7 @@ impl Member {
         {
             assignment.claim(&self.host).await?;
         } else {
-            // Its first commits may be acknowledged alone: nobody may be promoted until the barrier was passed again.
+            // The engine's first commits may skip the standby, so forbid promotion until the sync barrier is passed again.
             self.withdraw(assignment, facts).await?;
         }
         let Some(assignment) = &Assignment::at(&self.host.catalog, &self.resource_id)? else {
@@ -388,7 +388,7 @@ impl Member {
             .await
     }
 
-    /// Writes how far the member is, when that is news.
+    /// Records the member's state in the catalog, if it has changed.
     pub(crate) async fn set_state(
         &self,
         assignment: &Assignment,

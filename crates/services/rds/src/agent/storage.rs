@@ -19,10 +19,10 @@ use crate::model::DataReport;
 
 /// Measuring takes at most 1/N of a core's time.
 const REST: u32 = 50;
-/// Nobody fills storage faster than this; what is free is measured again before it can be used up.
+/// The assumed maximum write rate, which sets how soon free storage is measured again.
 const FILLED_BYTES_A_SECOND: u64 = 1 << 30;
 const REST_MAX: Duration = Duration::from_secs(20);
-/// A crowded node rests this much longer while its disk shows that the data cannot have grown by much.
+/// The extra pause between measurements on a node with many members, while its disk shows little growth.
 const CROWDED_REST: Duration = Duration::from_secs(100);
 /// The parameter that makes PostgreSQL's transactions read-only unless they ask to write.
 const READS_ONLY: &str = "default_transaction_read_only";
@@ -36,7 +36,7 @@ pub(super) fn time_to_fill(free_bytes: u64) -> Duration {
 #[derive(Debug)]
 struct Measured {
     table_bytes: Result<u64, EngineError>,
-    /// None while no server runs.
+    /// The size of the engine's log; none while no server runs.
     log_bytes: Option<Result<u64, EngineError>>,
     took: Duration,
 }
@@ -168,7 +168,7 @@ impl Member {
         self.compare_data(assignment);
     }
 
-    /// As `watch_data`, but waits for the first figure: an engine starts by it.
+    /// As `watch_data`, but waits for the first measurement, which decides whether the engine starts read-only.
     pub(crate) async fn know_data(&mut self, assignment: &Assignment) {
         if self.data.bytes.is_none() {
             if self.data.measuring.is_none() {

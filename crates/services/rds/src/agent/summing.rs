@@ -16,7 +16,7 @@ use crate::agent::host::AgentHost;
 use crate::agent::member::Member;
 use crate::model::{ChecksumOrder, ChecksumOutcome, InstanceBackup, TakenChecksums, resource_id};
 
-/// The work on one order. Ends when it is dropped.
+/// A running request for checksums. Dropping it cancels the work.
 pub(crate) struct Summing {
     asked_at: UnixMillis,
     task: JoinHandle<()>,
@@ -109,7 +109,7 @@ pub(super) async fn fetch(archive: &Archive, object: &str) -> Result<Checksums, 
     Ok(serde_json::from_slice(&bytes)?)
 }
 
-/// Writes what came of an order, unless another one has taken its place.
+/// Records the result of a request for checksums, unless the request has been superseded.
 async fn note(
     host: &Arc<AgentHost>,
     id: &str,

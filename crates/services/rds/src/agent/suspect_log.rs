@@ -9,7 +9,7 @@ use crate::events::instance_event;
 use crate::model::{EventCategory, InstanceBackup, SuspectLog};
 
 impl Member {
-    /// Whether this standby has applied log that was found not to give the primary's data.
+    /// Whether this standby has applied binlog that was found not to reproduce the primary's data.
     pub(super) fn has_suspect_log(&self, assignment: &Assignment) -> Result<bool, CatalogError> {
         let suspect = self.backup()?.and_then(|backup| backup.record.suspect);
         let own = assignment.instance().copy_name(&self.host.config.node);

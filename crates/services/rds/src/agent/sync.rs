@@ -14,9 +14,9 @@ use crate::agent::settings::application_name;
 use crate::decide::sync::{SyncFacts, SyncStep, decide_sync};
 use crate::model::{Order, Topology};
 
-/// Longest time that the barrier may take.
+/// The timeout for the sync barrier, which verifies that every commit waits for the standby.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(10);
-/// Longest time until nobody waits any more.
+/// The timeout for commits to stop waiting for the standby.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The part of `standby_loss` that allows for a slow answer. A standby whose node has ended does not get it.
@@ -48,7 +48,7 @@ impl StandbyLife {
 pub(crate) struct Seen {
     /// A counter that grows with the standby's progress; none while it is disconnected.
     pub(crate) progress: Option<u64>,
-    /// Whether it has caught up.
+    /// Whether the standby has caught up.
     pub(crate) has_all: bool,
     /// Whether it is close enough that commits would wait only briefly for it.
     pub(crate) is_near: bool,
@@ -62,9 +62,9 @@ pub(crate) struct SyncWatch {
     /// "In sync" was sent to the catalog, and nothing that denies it was written since.
     declared: bool,
     pub(crate) progress: Option<u64>,
-    /// Commits of a MariaDB that were not waited for to the end, as last seen.
+    /// The last seen count of MariaDB's commits that completed without the standby's acknowledgement.
     pub(crate) alone: u64,
-    /// When it last had everything, or came further.
+    /// When the standby was last caught up or making progress.
     well_at: Option<Instant>,
     /// Whether it had caught up or made progress at the last poll.
     pub(crate) is_well: bool,
@@ -112,7 +112,7 @@ impl Member {
                 && topology
                     .standby()
                     .is_some_and(|(node, _)| !topology.is_behind(node)),
-            // Waiting fences the engine, which would freeze it at once without a lease.
+            // Require the lease: synchronous replication ties the engine to it, so without one the engine would freeze at once.
             caught_up: seen.is_near && self.host.lease.is_held(),
             lost: waits_for_another || self.is_standby_lost(topology, seen, now).await?,
         };

@@ -27,9 +27,9 @@ pub(crate) trait Source: Send {
 /// The attempt that an engine is asked to give its data to.
 pub(crate) struct Wanted<'a> {
     pub(crate) snapshot: &'a Snapshot,
-    /// Where it works.
+    /// The attempt's working folder.
     pub(crate) place: &'a MemberPaths,
-    /// Whether it goes without a copy on the node's disk.
+    /// Whether the snapshot streams to the archive, without a copy on the node's disk.
     pub(crate) streams: bool,
     /// The end of the archived log.
     pub(crate) archived: Option<&'a LogPlace>,
@@ -56,7 +56,7 @@ pub(crate) struct Attempt {
 /// A snapshot that is in the archive.
 pub(crate) struct Taken {
     pub(super) object: SnapshotObject,
-    /// Why clients had to wait for it, where that was long.
+    /// Why clients had to wait for the snapshot, if the wait was long.
     pub(super) wait: Option<Wait>,
 }
 

@@ -157,7 +157,7 @@ fn difference(comparison: &Comparison) -> Option<String> {
     ))
 }
 
-/// Writes what came of a trial, unless another one has taken its place.
+/// Records a trial restore's result, unless the trial has been superseded.
 async fn note(
     host: &AgentHost,
     resource_id: &str,

@@ -28,7 +28,7 @@ use crate::model::{
 use crate::parameters::WantedParameters;
 
 impl Member {
-    /// One round of an upgrade while the earlier version serves. True when its server was stopped for it.
+    /// Runs one round of an upgrade while the old version serves. Returns true if the server was stopped for the upgrade.
     pub(super) async fn keep_upgrade(
         &mut self,
         assignment: &Assignment,
@@ -82,7 +82,7 @@ impl Member {
         }
     }
 
-    /// Whether a snapshot waits: it is of the version that its record has.
+    /// Whether a snapshot is in progress. An upgrade waits for it, as its data must match the version in its record.
     fn is_copied(&self) -> Result<bool, StepError> {
         let snapshots = self.host.catalog.view().list::<Snapshot>()?;
         Ok(snapshots.iter().any(|Stored { record, .. }| {
@@ -194,7 +194,7 @@ impl Member {
         };
         let marker = MemberMarker {
             incarnation: incarnation.unwrap_or_default().to_string(),
-            // A replica goes on where it was.
+            // A replica keeps its marker's role and history.
             ..present
                 .filter(|m| m.role != MemberRole::Primary)
                 .unwrap_or(led)
@@ -244,7 +244,7 @@ impl Member {
         Ok(())
     }
 
-    /// The earlier version goes on, and an event says why.
+    /// Abandons the upgrade: the old version keeps running, and an event gives the reason.
     async fn give_up_upgrade(
         &mut self,
         assignment: &Assignment,
@@ -268,13 +268,13 @@ impl Member {
         assignment
             .change(&self.host, told, |instance| {
                 if instance.topology.epoch != epoch {
-                    // Another one leads, and upgrades by itself.
+                    // Another member is the primary now, and runs the upgrade itself.
                     return;
                 }
                 instance.upgrade = None;
                 instance.status = Status::Available;
                 if was_stopped {
-                    // Its end is told by the engine that serves again.
+                    // Report a reboot, which ends when the stopped engine serves again.
                     instance.order = Some(Order::Reboot);
                     instance.status = Status::Rebooting;
                 }

@@ -21,7 +21,7 @@ pub enum Phase {
     Whole,
 }
 
-/// An upgrade that this node is at. Ends when it is dropped.
+/// A major version upgrade in progress on this node. Dropping it cancels the upgrade.
 pub struct Upgrading {
     tool: Arc<dyn UpgradeTool>,
     /// Where the copy lies.
@@ -41,7 +41,7 @@ impl Drop for Upgrading {
 }
 
 impl Upgrading {
-    /// Begins with the check.
+    /// Starts an upgrade with its compatibility check.
     #[must_use]
     pub fn begin(tool: Arc<dyn UpgradeTool>, place: MemberPaths, done: Arc<Notify>) -> Upgrading {
         let its_tool = tool.clone();
@@ -73,7 +73,7 @@ impl Upgrading {
         self.phase != Phase::Whole
     }
 
-    /// Whether nothing of it runs.
+    /// Whether no step of the upgrade is running.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.task.is_finished()

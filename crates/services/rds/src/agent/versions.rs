@@ -21,7 +21,7 @@ pub struct TakenVersion {
 }
 
 impl TakenVersion {
-    /// `recorded` is an engine's version, `runs` a program's.
+    /// Pairs the engine version in the record (`recorded`) with the version of the running program (`runs`).
     pub fn new(recorded: &str, runs: &str) -> TakenVersion {
         TakenVersion {
             recorded: recorded.to_owned(),
@@ -29,7 +29,8 @@ impl TakenVersion {
         }
     }
 
-    /// The version that a record should have that has this one: none when it is right, or asks for another one since.
+    /// The running version, if the record should be corrected to it. None if the record is right, or has since requested another
+    /// version.
     pub fn correction(&self, record: &str) -> Option<&str> {
         let differs = self.runs != self.recorded && record == self.recorded;
         differs.then_some(self.runs.as_str())
@@ -98,7 +99,7 @@ fn missing(program: Program, recorded: &str, present: &[String]) -> String {
         package if present.is_empty() => {
             format!("install `{package}` {series}")
         }
-        // Their packages replace one another.
+        // Packages of MySQL and MariaDB replace one another, so a second version must be unpacked by hand.
         _ => format!(
             "unpack {title} {series} into a folder of its own and name that in `{}_bin_dirs`",
             program.name()

@@ -8,7 +8,7 @@ use crate::clusters::model::Cluster;
 use crate::clusters::records;
 use crate::model::{ActivityStream, AssociatedRole, Instance, Recorded, id_of_cluster};
 
-/// Above AWS's quota of five.
+/// The most IAM roles of a database. AWS's quota is five.
 const ROLES_MAX: usize = 20;
 const TEXT_CHARS_MAX: usize = 2_048;
 
@@ -130,7 +130,7 @@ pub(crate) async fn stop_stream(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// At AWS, only instances of Oracle and SQL Server have streams of their own.
+/// The cluster that an activity stream request names. At AWS, only Oracle and SQL Server have such streams for instances.
 fn streamed_cluster(context: &Context<'_>) -> Result<String> {
     match context
         .params
@@ -150,7 +150,7 @@ fn stream_answer(stream: &ActivityStream, status: &str) -> Vec<Element> {
     ]
 }
 
-/// `edit` also gets the resource id.
+/// Changes a resource's stored-only settings. `edit` also gets the resource id.
 async fn change(
     context: &Context<'_>,
     owner: Owner,
@@ -181,7 +181,7 @@ async fn change(
     .await
 }
 
-/// The fields of a description.
+/// The response fields for a resource's roles and activity stream.
 pub(crate) fn fields(owner: Owner, recorded: &Recorded) -> Vec<Element> {
     let roles = Element::list("AssociatedRoles", &recorded.roles, |role| {
         Element::new(format!("DB{owner:?}Role"))

@@ -39,7 +39,7 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    /// Data of before an upgrade to another major version is restored with the version that it had.
+    /// Adopts the base snapshot's version: data from before a major upgrade is restored with its old version.
     fn take_version_of(&mut self, base: &Settings) {
         let settings = &mut self.settings;
         if major_of(&settings.engine_version) != major_of(&base.engine_version) {
@@ -50,7 +50,7 @@ impl Source {
 }
 
 impl Backups {
-    /// As this process sees the catalog.
+    /// Reads the backups from this process's possibly stale view of the catalog.
     pub(crate) fn seen(context: &Context<'_>) -> Result<Backups> {
         let view = context.catalog().view();
         Ok(Backups {
@@ -162,7 +162,7 @@ pub(crate) async fn source(
         );
     };
     let present = match named {
-        // Members of clusters are told apart here.
+        // This lookup also gives the right error for a cluster's member.
         Some(name) => Some(&fleet.find(context, name)?.record.resource_id),
         None => None,
     };
@@ -185,7 +185,7 @@ pub(crate) async fn source(
     Ok((source, restore))
 }
 
-/// AWS's form, as in `arn:aws:rds:us-east-1:123456789012:auto-backup:ab-l7bmzbzx…`.
+/// An automated backup's ARN, as in `arn:aws:rds:us-east-1:123456789012:auto-backup:ab-l7bmzbzx…`.
 fn arn_of(context: &Context<'_>, source: &Source) -> String {
     arn_in(
         &context.region.name,

@@ -181,7 +181,7 @@ async fn change(
     .await
 }
 
-/// The subscription with what a request says of it, apart from its sources.
+/// Applies a request's parameters, other than the sources, to an event subscription.
 fn changed(params: &Params<'_>, mut subscription: EventSubscription) -> Result<EventSubscription> {
     if let Some(arn) = params.text("SnsTopicArn") {
         subscription.topic = topic(arn)?;

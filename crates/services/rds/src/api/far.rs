@@ -18,7 +18,7 @@ pub(crate) struct Far {
 }
 
 impl Far {
-    /// None unless `name` is an ARN of another region, of the kind `prefix`, as in `db:`.
+    /// Parses a resource of another region. None unless `name` is an ARN of another region, of the kind `prefix`, as in `db:`.
     pub(crate) fn of(context: &Context<'_>, prefix: &str, name: &str) -> Option<Far> {
         let arn = name.parse::<Arn>().ok()?;
         let id = arn.resource.strip_prefix(prefix)?.to_ascii_lowercase();

@@ -9,7 +9,7 @@ use crate::api::{Context, RdsError, Result, refused};
 use crate::model::PasswordVerifier;
 use crate::offerings::Program;
 
-/// A secret for something that is made with it.
+/// A managed master password's secret, created together with its database.
 #[derive(Debug, Clone)]
 pub(crate) struct NewSecret {
     pub(crate) id: String,
@@ -17,7 +17,7 @@ pub(crate) struct NewSecret {
 }
 
 impl NewSecret {
-    /// Where a request for a new `db` or `cluster` asks for one.
+    /// Creates the secret if the request for a new `db` or `cluster` asks for a managed password.
     pub(crate) fn asked(
         context: &Context<'_>,
         kind: &str,
@@ -61,7 +61,7 @@ fn both() -> RdsError {
 pub(crate) struct MasterChange {
     /// The password that RDS made.
     pub(crate) verifier: Option<PasswordVerifier>,
-    /// The secret from now on.
+    /// The master password's secret after this change.
     pub(crate) secret: Option<String>,
     edit: Option<Edit>,
 }
@@ -133,7 +133,7 @@ impl MasterChange {
         }
     }
 
-    /// Adds what becomes of the secret.
+    /// Adds the secret's changes to a transaction.
     pub(crate) fn add_to(&self, txn: Txn) -> Txn {
         match &self.edit {
             None => txn,

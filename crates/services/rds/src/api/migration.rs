@@ -7,7 +7,7 @@ use crate::api::{Context, Result};
 use crate::model::Host;
 use crate::offerings::matches_version;
 
-/// A node that would drop the fields of such a restore from its records.
+/// A node of an earlier release, if any, which would drop the record fields of a restore into a later version or into Aurora.
 pub(crate) async fn earlier_node(context: &Context<'_>) -> Result<Option<String>> {
     let mut hosts = context.list::<Host>().await?.into_iter();
     Ok(hosts
@@ -19,7 +19,7 @@ pub(crate) async fn require_current_nodes(context: &Context<'_>) -> Result<()> {
     earlier_node(context).await?.map_or(Ok(()), |node| refused(format!("Node {node} runs a release that restores only into the same engine and version. Upgrade it first.")))
 }
 
-/// The later version that is asked of data of the `current` one; none if that is what is asked for.
+/// The requested engine version, if it is later than the data's `current` one; none if they are the same.
 pub(crate) async fn later_version(
     context: &Context<'_>,
     engine: &str,

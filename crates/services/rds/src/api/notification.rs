@@ -7,7 +7,7 @@ use super::event::{category_word, source_word};
 use crate::clusters::model::Cluster;
 use crate::model::{Event, EventSource, EventSubscription, Instance, id_of_cluster};
 
-/// How a message begins, and its number in "Amazon RDS event categories and event messages".
+/// The prefixes of event messages, each with its number in "Amazon RDS event categories and event messages".
 #[rustfmt::skip]
 const NUMBERS: &[(&str, u16)] = &[
     ("Backing up DB instance", 1),
@@ -45,7 +45,7 @@ impl EventSubscription {
 }
 
 impl Event {
-    /// `RDS-EVENT-0000` for an event that AWS does not have.
+    /// The event's id at AWS; `RDS-EVENT-0000` for an event that AWS does not have.
     pub fn aws_id(&self) -> String {
         format!(
             "RDS-EVENT-{:04}",

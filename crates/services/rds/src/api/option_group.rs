@@ -19,7 +19,7 @@ const NAME: &str = "OptionGroupName";
 const DEFAULT_PREFIX: &str = "default:";
 const DESCRIPTION: &str = "MariaDB Audit Plugin";
 
-/// The group of an engine's version that is there by itself.
+/// The name of an engine version's default option group.
 pub(crate) fn default_of(engine: &str, engine_version: &str) -> String {
     let major = major_of(engine_version).replace('.', "-");
     format!("{DEFAULT_PREFIX}{engine}-{major}")
@@ -59,7 +59,7 @@ pub(crate) async fn asked(
     ))
 }
 
-/// Holds the group with this name; none stands for the default one.
+/// Rewrites this option group unchanged, so that its concurrent deletion conflicts. None stands for the default group.
 pub(crate) async fn hold(context: &Context<'_>, txn: Txn, name: Option<&String>) -> Result<Txn> {
     let Some(name) = name else { return Ok(txn) };
     Ok(txn.hold(&context.read::<OptionGroup>(name).await?))
@@ -221,7 +221,7 @@ fn settings_of(
         let name = setting.required("Name")?;
         let value = setting.text("Value").unwrap_or_default();
         let Some(found) = known.iter().find(|known| known.name == name) else {
-            // AWS has one value of it alone, and so do hosts.
+            // The audit log's path is fixed, at AWS and here.
             if name == "SERVER_AUDIT_FILE_PATH" {
                 continue;
             }

@@ -7,7 +7,7 @@ use quorate_wire::xml::Element;
 use crate::api::{Context, RdsError, Result, invalid, refused};
 use crate::model::{PerformanceInsights, Recorded};
 
-/// The names of AWS's certificate authorities: files name them, and get the region's own.
+/// The names of AWS's certificate authorities. They are accepted, and all stand for the region's own.
 const CERTIFICATES: [&str; 4] = [
     "rds-ca-2019",
     "rds-ca-ecc384-g1",
@@ -16,7 +16,7 @@ const CERTIFICATES: [&str; 4] = [
 ];
 const RETENTION_DAYS_DEFAULT: u32 = 7;
 const RETENTION_DAYS_LONG: u32 = 731;
-/// Periods in between are whole months of so many days.
+/// The days in a month, for Performance Insights retention periods that must be whole months.
 const MONTH_DAYS: u32 = 31;
 
 /// The logs that an engine can export.
@@ -101,7 +101,7 @@ fn change_logs(context: &Context<'_>, engine: &str, recorded: &mut Recorded) -> 
     Ok(())
 }
 
-/// An interval needs a role, and no role is kept without an interval.
+/// Validates enhanced monitoring: an interval needs a role, and no role is kept without an interval.
 fn check_monitoring(recorded: &mut Recorded) -> Result<()> {
     if recorded.monitoring_interval_s == 0 {
         recorded.monitoring_role = None;
@@ -128,7 +128,7 @@ fn change_insights(context: &Context<'_>, recorded: &mut Recorded) -> Result<()>
     let key = params.text("PerformanceInsightsKMSKeyId");
     let days = params.integer("PerformanceInsightsRetentionPeriod")?;
     let Some(insights) = &mut recorded.performance_insights else {
-        // Clients send the period with insights that are off, too.
+        // Clients also send a retention period while Performance Insights is off.
         return Ok(());
     };
     if let Some(key) = key {

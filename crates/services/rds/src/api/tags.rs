@@ -124,7 +124,7 @@ impl Visit<'_> {
         self.record::<Instance>(id, |it| &mut it.tags).await
     }
 
-    /// None where there is no such record.
+    /// Reads or edits the tags of one record; none if it does not exist.
     async fn record<R: Record>(
         &self,
         id: &str,

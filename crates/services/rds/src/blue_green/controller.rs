@@ -73,7 +73,7 @@ impl DeploymentController {
             (Stage::Completed | Stage::Invalid(_), _) => next.enter(pair.stage().clone()),
             (Stage::Opening, None) if pair.green.is_some() => next.enter(Stage::Completed),
             (_, None) => next.enter(invalid("One of the two sides was deleted.")),
-            // Roles are not replicated.
+            // Copy the master password to the green side, because roles are not replicated.
             (_, Some((blue, green))) if blue.master() != green.master() => next.green.iter_mut().for_each(|it| it.set_master_password(blue.master().1.clone())),
             (Stage::Publishing | Stage::Copying(_), Some((_, green))) if !green.is_replica() => next.enter(invalid("The green side was promoted.")),
             (Stage::Copying(_) | Stage::Detaching(_) | Stage::Upgrading, Some((_, green))) if green.has_failed() => next.enter(invalid("The green side does not start: its events say why.")),

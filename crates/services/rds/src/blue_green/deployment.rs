@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::clusters::model::ClusterMember;
 use crate::model::{Instance, Tag};
 
-/// Id in the catalog: `BlueGreenDeploymentIdentifier`.
+/// A blue/green deployment. Id in the catalog: `BlueGreenDeploymentIdentifier`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Deployment {
     /// The time of this stage that went into scanning tables. It holds up no client, so it does not count against the timeout.
@@ -68,9 +68,9 @@ pub enum Stage {
     Detaching(Position),
     /// The green side gets its version, class and parameter groups.
     Upgrading,
-    /// It gets its standby, replicas and readers, and subscribes.
+    /// The green side gets its standby, replicas and readers, and subscribes.
     Subscribing,
-    /// It follows.
+    /// The green side replicates the blue side's changes.
     Following,
     /// The green side is closed, and the tables are compared. The switchover is canceled at this time.
     Comparing(UnixMillis),
@@ -78,7 +78,7 @@ pub enum Stage {
     Closed(UnixMillis, Epoch),
     /// The green side has everything, and opens. There is no way back.
     Opening,
-    /// The names have moved.
+    /// The switchover is complete: the green side has the blue side's names.
     Completed,
     /// The deployment cannot go on, for this reason.
     Invalid(String),
@@ -114,7 +114,8 @@ impl Deployment {
         (!reports.is_empty()).then(|| reports.join(" "))
     }
 
-    /// After a disaster the sides come back from different points in time. The controller then opens the blue one.
+    /// Invalidates the deployment after a disaster, because the sides come back from different points in time. The controller
+    /// then opens the blue one.
     pub(crate) fn abandon(&mut self) {
         if !self.stage.is_over() {
             self.stage = Stage::Invalid(String::from(

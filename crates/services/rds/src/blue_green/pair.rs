@@ -8,7 +8,7 @@ use crate::events::{ResourceOwner, cluster_event, instance_event};
 use crate::model::{Access, EventCategory};
 use crate::proxies::Drain;
 
-/// A side is none once it is deleted.
+/// A deployment with its blue and green sides. A side is none once it is deleted.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Pair {
     pub(crate) stored: Stored<Deployment>,
@@ -55,7 +55,7 @@ impl Pair {
         let accesses = match stage {
             Stage::Comparing(_) => Some([Open, Closed]),
             Stage::Closed(..) => Some([Closed, Closed]),
-            // Until then, a write to the old side would still be replicated.
+            // Wait until the green side is unlinked: before that, a write to the old side would still be replicated.
             Stage::Completed if self.stored.record.green.is_unlinked || self.green.is_none() => {
                 Some([ReadOnly, Open])
             }
@@ -78,7 +78,7 @@ impl Pair {
         self.enter(Stage::Following);
     }
 
-    /// Why the names cannot move.
+    /// Why the two sides cannot swap their names, if they cannot.
     pub(crate) fn mismatch(&self, view: &View) -> Result<Option<String>, CatalogError> {
         let Some((blue, green)) = self.sides() else {
             return Ok(Some(String::from("One of the two sides was deleted.")));
@@ -115,7 +115,7 @@ impl Pair {
             }
         }
         if self.stage().is_switching() && !next.stage().is_switching() {
-            // Proxies would hold their clients until the drain expires.
+            // Remove the drain request, or proxies would hold their clients until it expires.
             txn = txn.discard::<Drain>(&self.stored.record.blue.resource_id);
         }
         let news = match (self.stage(), next.stage()) {

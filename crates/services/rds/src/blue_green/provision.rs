@@ -25,7 +25,7 @@ impl Side {
         match self {
             Side::Instance(Stored { record, .. }) => {
                 let pending = &mut record.pending;
-                // A class, even the same one, restarts the engine with its static parameters.
+                // Setting a pending class, even the same one, restarts the engine with its static parameters.
                 (pending.apply_now, pending.class, pending.engine_version) =
                     (true, Some(target.class), version);
                 if target.is_major {

@@ -11,7 +11,7 @@ use crate::clusters::records::{endpoints, member_endpoint_id, write_endpoints};
 use crate::model::{Instance, id_of_cluster};
 use crate::proxies::Proxy;
 
-/// Returns the blue side's new name too.
+/// Builds the transaction that gives the green side the blue side's names. Also returns the blue side's new name.
 pub(super) fn exchange(
     view: &View,
     deployment: &Deployment,

@@ -40,7 +40,7 @@ pub(crate) struct Writer {
 }
 
 impl Side {
-    /// None once its deletion has begun.
+    /// Finds a side by its resource id; none once its deletion has begun.
     pub(crate) fn find(view: &View, resource_id: &str) -> Result<Option<Side>, CatalogError> {
         let instance = view
             .lookup(resource_id, |it: &Instance| it.resource_id == resource_id)?
@@ -123,7 +123,7 @@ impl Side {
         matches!(self, Side::Instance(it) if it.record.settings.multi_az || it.record.topology.standby().is_some())
     }
 
-    /// Whether it is available, with no change due or under way.
+    /// Whether this side is available, with no change due or under way.
     pub(crate) fn is_settled(&self) -> bool {
         match self {
             Side::Instance(Stored { record, .. }) => {
@@ -146,7 +146,7 @@ impl Side {
         }
     }
 
-    /// Whether it cannot start.
+    /// Whether this side cannot start.
     pub(crate) fn has_failed(&self) -> bool {
         let is_failure = |status| matches!(status, Status::Failed | Status::IncompatibleParameters);
         match self {
@@ -158,7 +158,7 @@ impl Side {
         }
     }
 
-    /// Whether it is settled, with its standby, its replicas and its planner's statistics.
+    /// Whether this side is settled, with its standby, its replicas and its planner's statistics.
     pub(crate) fn is_complete(&self, view: &View) -> Result<bool, CatalogError> {
         let is_ready = match self {
             Side::Instance(Stored { record, .. }) => {
@@ -192,7 +192,7 @@ impl Side {
         })
     }
 
-    /// Whether something follows it that a switchover would leave behind.
+    /// Whether this side has followers that a switchover would leave behind.
     pub(crate) fn has_other_followers(&self, view: &View) -> Result<bool, CatalogError> {
         let replicas = self.replicas(view)?;
         let is_own = |id: &str| {

@@ -19,7 +19,7 @@ const ARCHIVER_PAUSES_MAX: u32 = 3;
 pub enum ArchiverDecision {
     /// All is as it should be, or something is waited for.
     Wait,
-    /// The attempt is over; why.
+    /// The attempt has ended, for this reason.
     Over(String),
     /// This node makes this attempt.
     Begin {

@@ -37,7 +37,8 @@ pub fn merge_groups(
     }
 }
 
-/// The cache is that of the least capacity, whatever a group says. InnoDB's then grows, and beside PostgreSQL's the kernel's does.
+/// Sizes a serverless member's buffer cache for its minimum capacity, whatever a group says. InnoDB's cache then grows with the
+/// capacity; with PostgreSQL, the kernel's page cache does.
 fn size_for_serverless(
     settings: &mut BTreeMap<String, String>,
     program: Program,
@@ -52,7 +53,7 @@ fn size_for_serverless(
     if let Some(name) = program.traits().cache_size_max {
         settings.insert(name.to_owned(), scaling.max.cache_bytes().to_string());
     }
-    // As at AWS: the tables for more connections would not fit into the least capacity.
+    // Cap the connections as AWS does: the shared memory for more would not fit into the minimum capacity.
     if let Some(count) = settings
         .get_mut("max_connections")
         .filter(|_| scaling.min <= Capacity::STEP)

@@ -86,12 +86,12 @@ pub struct At<'a> {
     pub node: &'a NodeId,
     /// The epoch at which its mount is.
     pub epoch: Epoch,
-    /// When.
+    /// The time of the change.
     pub now: UnixMillis,
 }
 
-/// The writer's engine accepts writes at `address`. The volume counts as made from then on: a writer that finds it not
-/// made begins it anew, since nothing in it can have been acknowledged.
+/// Records that the writer's engine accepts writes at `address`, and marks the volume as initialized. A writer that finds it
+/// uninitialized formats it, since nothing in it can have been acknowledged.
 ///
 /// None when the member is not the writer on this node at this epoch, or engines should not run.
 #[must_use]
@@ -106,7 +106,7 @@ pub fn writer_serves(cluster: &Cluster, at: &At<'_>, address: SocketAddr) -> Opt
     Some(record)
 }
 
-/// A reader's engine answers queries at `address`, over a view of the volume at the epoch.
+/// Records that a reader's engine answers queries at `address`, over a view of the volume at the epoch.
 ///
 /// None when the member is the writer or not on this node, the epoch is over, or engines should not run.
 #[must_use]
@@ -130,20 +130,20 @@ fn running(cluster: &Cluster, at: &At<'_>, address: SocketAddr) -> Option<Cluste
     Some(record)
 }
 
-/// A member's engine is not serving: it is being started, mounted or rebuilt. Endpoints stop routing to it. None when the record
-/// says so already, or the member is not on this node at this epoch.
+/// Records that a member's engine is not serving: it is being started, mounted or rebuilt. Endpoints stop routing to it. None
+/// when the record says so already, or the member is not on this node at this epoch.
 #[must_use]
 pub fn member_builds(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     with_state(cluster, at, MemberState::Building)
 }
 
-/// A member's engine was stopped on request, its mount is gone. None as for [`member_builds`].
+/// Records that a member's engine was stopped on request, its mount is gone. None as for [`member_builds`].
 #[must_use]
 pub fn member_stopped(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     with_state(cluster, at, MemberState::Stopped)
 }
 
-/// A member cannot run on its node; `why` goes to the cluster's detail. None as for [`member_builds`].
+/// Records that a member cannot run on its node; `why` goes to the cluster's detail. None as for [`member_builds`].
 #[must_use]
 pub fn member_failed(cluster: &Cluster, at: &At<'_>, why: &str) -> Option<Cluster> {
     let mut record = with_state(cluster, at, MemberState::Failed)?;
@@ -151,7 +151,7 @@ pub fn member_failed(cluster: &Cluster, at: &At<'_>, why: &str) -> Option<Cluste
     Some(record)
 }
 
-/// The writer runs another version than the one that was recorded. None when the record has another one by now.
+/// Records that the writer runs another version than the one that was recorded. None when the record has another one by now.
 #[must_use]
 pub fn version_taken(
     cluster: &Cluster,
@@ -223,7 +223,7 @@ pub fn may_let_go(cluster: &Cluster, id: &str) -> bool {
     handed_over && cluster.members.get(id).is_some_and(deleted)
 }
 
-/// A deleted member's engine has ended and its node keeps nothing of it. The controller then takes it out of the
+/// Records that a deleted member's engine has ended and its node keeps nothing of it. The controller then takes it out of the
 /// cluster. None when it may not end ([`may_let_go`]), or is not on this node.
 #[must_use]
 pub fn member_let_go(cluster: &Cluster, member: &str, node: &NodeId) -> Option<Cluster> {
@@ -240,7 +240,7 @@ pub fn member_let_go(cluster: &Cluster, member: &str, node: &NodeId) -> Option<C
     Some(record)
 }
 
-/// The writer is about to open the volume. None when it was opened at this epoch, or somebody else writes.
+/// Records that the writer is about to open the volume. None when it was opened at this epoch, or somebody else writes.
 #[must_use]
 pub fn volume_opened(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     let is_free = cluster.epoch == at.epoch
@@ -252,7 +252,7 @@ pub fn volume_opened(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     })
 }
 
-/// A member's engine restarted as ordered. None when nothing was ordered.
+/// Records that a member's engine restarted as ordered. None when nothing was ordered.
 #[must_use]
 pub fn member_rebooted(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     let mut record = cluster.clone();
@@ -263,7 +263,7 @@ pub fn member_rebooted(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     Some(record)
 }
 
-/// A member's engine was started or reloaded with these parameters. None when the record says so already.
+/// Records that a member's engine was started or reloaded with these parameters. None when the record says so already.
 #[must_use]
 pub fn parameters_taken(
     cluster: &Cluster,
@@ -279,7 +279,7 @@ pub fn parameters_taken(
     Some(record)
 }
 
-/// The writer's engine was given the master verifier with this fingerprint. None when the record says so already, or
+/// Records that the writer's engine was given the master verifier with this fingerprint. None when the record says so already, or
 /// the member is not the writer at this epoch.
 #[must_use]
 pub fn credentials_taken(cluster: &Cluster, at: &At<'_>, fingerprint: &str) -> Option<Cluster> {
@@ -293,7 +293,8 @@ pub fn credentials_taken(cluster: &Cluster, at: &At<'_>, fingerprint: &str) -> O
     Some(record)
 }
 
-/// The writer's volume needs this many protection groups. None when the record says so already: the number never falls.
+/// Records that the writer's volume needs this many protection groups. None when the record says so already: the number never
+/// falls.
 #[must_use]
 pub fn volume_wants(volume: &Volume, groups: u32) -> Option<Volume> {
     (groups > volume.wanted_groups).then(|| Volume {
@@ -311,7 +312,7 @@ fn member_at<'c>(cluster: &'c mut Cluster, at: &At<'_>) -> Option<&'c mut Cluste
         .filter(|member| member.node.as_ref() == Some(at.node) && at.epoch == epoch)
 }
 
-/// Sets how far a member is, and when that changed.
+/// Sets a member's state, and the time of its last change.
 pub fn set_state(member: &mut ClusterMember, state: MemberState, now: UnixMillis) {
     if member.state != state {
         member.state = state;

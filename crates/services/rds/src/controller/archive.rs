@@ -64,7 +64,7 @@ fn report(world: &World, node: &NodeId) -> Option<ArchiveReport> {
     world.roster.report(node, ArchiveReport::KEY)
 }
 
-/// By resource id.
+/// The resources that have automated backups, by resource id.
 fn backed_up(world: &World) -> BTreeMap<&str, BackedUp<'_>> {
     let wants = |desired: Desired, days: u32| desired != Desired::Deleted && days > 0;
     let instances = world.instances.iter();

@@ -92,7 +92,7 @@ fn plan_log(world: &World, backup: &Stored<InstanceBackup>) -> Option<Plan> {
         .iter()
         .find(|following| following.id == backup.id && following.record.contact != Contact::Ended);
     if let Some(Purpose::Backups(days)) = replication.map(|following| following.record.purpose) {
-        // Their source may be lost, so they age by their latest restorable time and not by the clock.
+        // The source of these backups may be lost, so they age by their latest restorable time and not by the clock.
         let chains = &backup.record.chains;
         let bases = bases_of(&automated(world, &backup.id));
         let start = quorate_backup::retention_start(chains, &bases, world.now);
@@ -195,7 +195,7 @@ fn plan_failure(world: &World, snapshot: &Stored<Snapshot>) -> Plan {
     }
 }
 
-/// Lets a snapshot go, unless something is being made from it.
+/// Plans a snapshot's deletion, unless a restore or a copy reads it.
 fn plan_end(world: &World, snapshot: &Stored<Snapshot>) -> Option<Plan> {
     let is_read = restores(world).any(|restore| restore.snapshot == snapshot.id)
         || world
@@ -209,12 +209,13 @@ fn plan_end(world: &World, snapshot: &Stored<Snapshot>) -> Option<Plan> {
 }
 
 fn plan_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
-    // AWS's form, as in `rds:books-2026-11-24-03-15`.
+    // Name the snapshot as AWS does, as in `rds:books-2026-11-24-03-15`.
     let name = |time: &str| match cluster_named(&stored.id) {
         Some(cluster) => id_of_cluster(&format!("rds:{cluster}-{time}")),
         None => format!("rds:{}-{time}", stored.id),
     };
-    // After a gap in the log, nothing can be restored until this one is there: it does not wait for the next minute.
+    // After a gap in the log, nothing is restorable until this snapshot exists. So add seconds to a taken name instead of waiting
+    // a minute.
     let with_second = |minute: &str| name(&format!("{minute}-{:02}", world.now.0 / 1_000 % 60));
     let ordered = ordered_snapshot(world, stored, name);
     let (id, txn) = ordered.or_else(|| ordered_snapshot(world, stored, with_second))?;

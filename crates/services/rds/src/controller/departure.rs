@@ -70,7 +70,7 @@ fn has_caught_up(world: &World, instance: &Instance, successor: &NodeId) -> bool
     })
 }
 
-/// In the same zone, where that has another node.
+/// Places the member's replacement, in the same zone if that has another node.
 fn plan_successor(world: &World, stored: &Stored<Instance>, outgoing: &NodeId) -> Option<Plan> {
     let instance = &stored.record;
     let version = &instance.settings.engine_version;
@@ -91,7 +91,8 @@ fn plan_successor(world: &World, stored: &Stored<Instance>, outgoing: &NodeId) -
     Some(change(world, stored, &record, &[], &what))
 }
 
-/// The successor takes the place. The primary waits for it, and says that it is in sync, as for any new standby.
+/// Swaps the replacement in for the outgoing member. The primary waits for it, and says that it is in sync, as for any new
+/// standby.
 fn plan_change_over(
     world: &World,
     stored: &Stored<Instance>,

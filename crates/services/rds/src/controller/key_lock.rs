@@ -13,7 +13,7 @@ use crate::decide::key_lock::{KeyStep, Phase, decide_key_lock};
 use crate::events::{ResourceOwner, cluster_event, instance_event};
 use crate::model::{Desired, EventCategory, Instance, KeyLock, Status, reported_name};
 
-/// Each of its decisions follows a change of the catalog, which wakes it.
+/// The fallback polling interval. Each of this controller's decisions follows a catalog change, which wakes it.
 const POLL_EVERY: Duration = Duration::from_secs(60);
 
 /// Makes instances and clusters follow their keys.

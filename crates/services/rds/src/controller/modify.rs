@@ -63,7 +63,7 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Opt
     if !due {
         return None;
     }
-    // A password never waits; what came with it waits on when it should.
+    // A password change applies at once; other changes of the same request keep waiting for their window.
     let password_first = instance.pending.master_verifier.is_some() && !instance.pending.apply_now;
     if password_only || password_first {
         return Some(take_password(world, stored));
@@ -100,7 +100,7 @@ fn replace<T>(setting: &mut T, by: Option<T>) {
     }
 }
 
-/// The changes that depend on no other, and need no restart.
+/// Applies the changes that depend on no other, and need no restart.
 fn set_plain(settings: &mut Settings, pending: PendingChanges) {
     replace(&mut settings.iam_authentication, pending.iam_authentication);
     replace(&mut settings.multi_az, pending.multi_az);
@@ -221,7 +221,7 @@ pub(super) fn moved_endpoint(
     }
 }
 
-/// Somebody else has taken the name since it was asked for.
+/// Cancels a pending rename, because another resource has taken the name since it was requested.
 fn keep_name(world: &World, stored: &Stored<Instance>, record: &Instance, new_id: &str) -> Plan {
     let message = format!("The DB instance keeps its name: {new_id} is in use");
     let told = [(message.as_str(), EventCategory::Notification)];
@@ -233,7 +233,7 @@ fn keep_name(world: &World, stored: &Stored<Instance>, record: &Instance, new_id
     plan
 }
 
-/// The record goes under another id with everything that names it. Copies on disk lie under the resource id.
+/// Renames an instance's record, and everything that refers to it. Copies on disk lie under the resource id.
 fn rename(world: &World, stored: &Stored<Instance>, mut record: Instance, new_id: &str) -> Plan {
     record.status = Status::Renaming;
     record.former_name = record.cluster.is_none().then(|| FormerName {

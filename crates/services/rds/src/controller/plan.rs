@@ -205,8 +205,7 @@ fn plan_failover(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     }
 }
 
-/// An instance that is to leave a snapshot goes once that is in the archive. It stays when it cannot be taken: its data would be
-/// lost.
+/// Plans an instance's next step around its final snapshot. If the snapshot fails, the instance stays: its data would be lost.
 fn plan_last_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let name = stored.record.final_snapshot.as_ref()?;
     let snapshot = world.snapshots.get(name);
@@ -254,7 +253,7 @@ fn awaits_replay(world: &World, instance: &Instance) -> bool {
     })
 }
 
-/// A missing report counts against a change of primary.
+/// Whether the primary's disk is full while the standby's has space. False if a report is missing.
 fn only_standby_has_space(world: &World, instance: &Instance) -> bool {
     let is_full = |node: &NodeId| Some(world.report(node, &instance.resource_id)?.storage_full);
     let topology = &instance.topology;
@@ -370,7 +369,7 @@ fn plan_status(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
         .iter()
         .all(|(node, member)| member.state == MemberState::Stopped || !world.roster.is_alive(node));
     let facts = StatusFacts {
-        // It evaluates formulas, and an available instance does not wait for it.
+        // Skip this check for an available instance: it evaluates formulas, and that status does not depend on it.
         parameters_in_force: instance.status != Status::Available
             && parameters_in_force(instance, group),
         space: space_of(world, instance),

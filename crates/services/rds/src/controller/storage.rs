@@ -98,7 +98,7 @@ pub(super) fn plan_storage(world: &World, stored: &Stored<Instance>) -> Option<P
     Some(change(world, stored, &record, &told, &what))
 }
 
-/// Storage never shrinks: what waits for the maintenance window counts only where it is more.
+/// Sets the allocated storage. A pending size or an autoscaling maximum below it is dropped, because storage never shrinks.
 fn take_size(record: &mut Instance, size: u32) {
     record.settings.allocated_storage_gib = size;
     let settings = &mut record.settings;

@@ -47,7 +47,7 @@ pub(super) fn plan_trial(world: &World, stored: &Stored<Instance>) -> Option<Pla
     let days = stored.record.settings.backup_retention_days;
     let own = automated(world, id);
     let choose = |to| choose_restore(id, log, &own, days, to, world.now);
-    // One of before an upgrade to another major version is tried no more: the next snapshot is taken at once.
+    // Skip a snapshot from before a major upgrade: the next snapshot is taken at once.
     let base = world.snapshots.get(&choose(None).ok()?.snapshot)?;
     let versions =
         [&stored.record.settings, &base.record.settings].map(|s| major_of(&s.engine_version));
@@ -91,7 +91,7 @@ fn plan(
     }
 }
 
-/// A node in another zone than the primary's, where one can run the engine: its work is disturbed least.
+/// Chooses a trial's node, if possible outside the primary's zone, to disturb the primary least.
 fn place(world: &World, instance: &Instance) -> Option<quorate_base::NodeId> {
     let version = &instance.settings.engine_version;
     let busy: Vec<_> = instance.topology.primary_zone().into_iter().collect();

@@ -35,7 +35,7 @@ pub(super) fn plan_refusal(world: &World, stored: &Stored<Instance>) -> Option<P
 
 const NOT_AVAILABLE: &str = "it is not in available state";
 
-/// The instance keeps its version, and an event says why.
+/// Abandons the upgrade: the instance keeps its version, and an event says why.
 fn give_up(world: &World, stored: &Stored<Instance>, why: &str) -> Plan {
     let mut record = stored.record.clone();
     let pending = &mut record.pending;
@@ -68,7 +68,7 @@ pub(super) fn plan_replica_upgrade(world: &World, stored: &Stored<Instance>) -> 
             if is_able {
                 record.status = Status::Upgrading;
             }
-            // AWS's words.
+            // This is AWS's event message.
             let message =
                 "Waiting for the DB engine version upgrade to finish on the primary DB instance.";
             let told = [(message, EventCategory::Maintenance)];
@@ -93,11 +93,11 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Instance>) -> Option<P
     let instance = &stored.record;
     let upgrade = instance.upgrade.as_ref()?;
     if instance.source.is_some() && instance.program().traits().replicates_pages {
-        // It ends with that of its source.
+        // A replica's upgrade ends with its source's.
         return None;
     }
     if instance.status == Status::Failed {
-        // A change that mends it must not wait.
+        // Give up the upgrade, so that a modification that fixes the instance is not blocked.
         return Some(give_up(world, stored, NOT_AVAILABLE));
     }
     let saved = match &upgrade.stage {
@@ -122,7 +122,7 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Instance>) -> Option<P
             let versions = [&instance.settings.engine_version, &upgrade.to];
             let versions = versions.map(|version| version.replace('.', "-"));
             let (id, ordered) = ordered_snapshot(world, stored, |minute| {
-                // AWS's form.
+                // Name the snapshot as AWS does.
                 format!(
                     "rds:preupgrade-{}-{}-to-{}-{minute}",
                     stored.id, versions[0], versions[1]

@@ -19,16 +19,16 @@ const POLL_EVERY: Duration = Duration::from_secs(5);
 /// Why a snapshot was not removed.
 #[derive(Debug, thiserror::Error)]
 pub enum UpkeepError {
-    /// The archive.
+    /// An archive operation failed.
     #[error(transparent)]
     Archive(#[from] ArchiveError),
-    /// A manifest.
+    /// A snapshot's manifest could not be read.
     #[error(transparent)]
     Packs(#[from] PacksError),
-    /// The catalog.
+    /// A catalog operation failed.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
-    /// There is none to remove it from.
+    /// This node has no archive to remove the snapshot from.
     #[error("no archive can be used on the node that leads the catalog")]
     NoArchive,
 }
@@ -148,15 +148,15 @@ pub async fn remove_old_log<R: ArchivedLog>(
         record.going().retain(|folder| !gone.contains(folder));
         let txn = Txn::new().replace(&stored, &record);
         match replica.commit_in_term(term, txn).await {
-            // Its archiver came first.
+            // The archiver changed the record first; the next pass retries.
             Err(CatalogError::Conflict { .. }) => {}
             other => return Ok(other.map(|_| ())?),
         }
     }
 }
 
-/// Whether a snapshot is to go, and may. A snapshot that is being taken may come to share its packs, and has no manifest yet that
-/// would say so.
+/// Whether a snapshot is marked for deletion and safe to remove. A snapshot in progress may share its data files (packs), and has
+/// no manifest yet that would say so.
 fn may_go(snapshot: &Snapshot, all: &[Stored<Snapshot>]) -> bool {
     let is_taken = |other: &Stored<Snapshot>| {
         other.record.status == SnapshotStatus::Creating

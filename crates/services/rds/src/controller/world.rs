@@ -20,13 +20,13 @@ pub struct World {
     pub now: UnixMillis,
     /// The controller's configuration.
     pub config: ControllerConfig,
-    /// All DB instances of their own.
+    /// All standalone DB instances.
     pub instances: Arc<Mirror<Instance>>,
     /// All DB clusters.
     pub clusters: Arc<Mirror<Cluster>>,
     /// All endpoints, of other services, too, by their ids.
     pub endpoints: Arc<Mirror<Endpoint>>,
-    /// Whose each port is.
+    /// Which endpoint owns each port.
     pub ports: PortTable,
     groups: Arc<Mirror<ParameterGroup>>,
     cluster_groups: Arc<Mirror<ClusterParameterGroup>>,
@@ -38,7 +38,7 @@ pub struct World {
     pub(crate) following: Vec<Stored<Following>>,
     /// The other regions that follow instances of this one.
     pub followers: Vec<Stored<Follower>>,
-    /// For the records that few decisions need.
+    /// The catalog view, for the records that few decisions need.
     pub view: View,
     /// The nodes.
     pub roster: Roster,

@@ -17,11 +17,11 @@ const DAY_MS: u64 = 24 * 3_600_000;
 /// The next step for an instance's automated backups.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BackupStep<'s> {
-    /// Another snapshot.
+    /// Take another automated snapshot.
     Take,
-    /// This snapshot goes.
+    /// Delete this snapshot.
     Remove(&'s str),
-    /// These snapshots go, and log that nobody needs without them.
+    /// Delete these snapshots, and the log that only they need.
     Expire(Expired<LogOffset>),
 }
 
@@ -114,7 +114,7 @@ pub fn decide_backup<'s>(
         let is_over = now.millis_since(snapshot.created_at) > u64::from(days) * DAY_MS;
         let is_base = bases.iter().any(|base| base.id == *id);
         match snapshot.status {
-            // The last one that is whole outlives its time while no other is.
+            // The last complete snapshot outlives its retention until a newer one is complete.
             SnapshotStatus::Available => days == 0 || (is_over && !is_newest && !is_base),
             SnapshotStatus::Failed => newest_whole > Some(snapshot.created_at),
             SnapshotStatus::Creating | SnapshotStatus::Deleting => false,
@@ -165,8 +165,8 @@ fn expired(
         return None;
     }
     if days > 0 {
-        // A chain's offsets go on from those of the one before. If that went first they would begin again, and a snapshot from
-        // before the gap would count as a base of the log after it.
+        // Expire nothing without an open chain. A new chain's offsets continue the previous chain's; if that were deleted they
+        // would restart, and a snapshot from before the gap would pass for a base of the later log.
         open_chain(&log.chains)?;
         let start = retention_start(&log.chains, bases, now);
         return decide_expiry(&log.chains, bases, days, start);

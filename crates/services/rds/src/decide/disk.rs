@@ -8,7 +8,7 @@
 //!                       0.25   followers stop
 //! ```
 
-/// PostgreSQL needs a log segment to go on.
+/// The smallest disk reserve. PostgreSQL needs space for a WAL segment to continue.
 const RESERVE_BYTES_MIN: u64 = 24 << 20;
 const RESERVE_BYTES_MAX: u64 = 1 << 30;
 

@@ -31,7 +31,7 @@ pub struct FailoverFacts<'a> {
 /// The decision about an instance's primary.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FailoverDecision {
-    /// Nothing.
+    /// Keep the current primary.
     Stay,
     /// Make this node the primary, at the next epoch.
     Promote {
@@ -84,7 +84,7 @@ pub fn decide_failover(facts: &FailoverFacts<'_>) -> FailoverDecision {
     };
     match (reason, promotable) {
         (Some(reason), Some(to)) => FailoverDecision::Promote { to, reason },
-        // One that has lost its data has nothing to start: it waits for the standby, or for its disk.
+        // A primary that has lost its data has nothing to start: it waits for the standby, or for its disk.
         (Some(_), None) if topology.primary_down && *primary_alive && !has_lost_its_data => {
             FailoverDecision::RestartPrimary
         }

@@ -19,7 +19,7 @@ pub(crate) enum KeyStep {
     Stay,
 }
 
-/// The resource's next mark and the step of its engines; none if nothing is due.
+/// The resource's next key lock state, and whether to stop or start its engines; none if nothing is due.
 pub(crate) fn decide_key_lock(
     phase: Phase,
     mark: Option<KeyLock>,

@@ -19,7 +19,7 @@ pub struct StatusFacts {
 pub enum DiskSpace {
     /// There is no report.
     Unknown,
-    /// It can.
+    /// The primary has enough space.
     Enough,
     /// The file system that holds the data is full.
     NoneOnDisk,

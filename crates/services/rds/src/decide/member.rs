@@ -21,7 +21,7 @@ const BEHIND: &str = "The primary's data is older than commits that were acknowl
 /// Whose history a copy continues: an instance (by resource id) at one of its epochs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lineage {
-    /// Resource id of the instance whose primary is followed, or of the own one.
+    /// Resource id of the instance whose primary is followed, or of the member's own instance.
     pub resource_id: String,
     /// The epoch of that primary.
     pub epoch: Epoch,
@@ -43,16 +43,16 @@ pub enum CopyFacts {
     None,
     /// A whole copy of another incarnation than the topology asks for.
     Outdated,
-    /// A whole copy that last led at this lineage.
+    /// A complete copy that last ran as primary of this instance and epoch.
     Led(Lineage),
-    /// A whole copy that last followed this lineage.
+    /// A complete copy that last replicated from this instance and epoch.
     Followed(Lineage),
 }
 
 /// The state of the engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EngineFacts {
-    /// Nothing.
+    /// No engine runs.
     Down,
     /// An engine that leads.
     Leads,
@@ -108,7 +108,7 @@ pub enum MemberStep {
     Initialize,
     /// Copy the upstream's data; a copy that is there stays until this one is whole.
     Copy(UpstreamFacts),
-    /// Follow the upstream, whose lineage is another one, from where the copy is.
+    /// Follow an upstream of another instance or epoch from the copy's current position, without a rewind.
     Turn(UpstreamFacts),
     /// Stop the engine, bring the copy in line with the upstream.
     Realign(UpstreamFacts),
@@ -168,7 +168,8 @@ fn decide_leader(facts: &MemberFacts) -> MemberStep {
         (CopyFacts::Led(lineage), EngineFacts::Leads) if *lineage == facts.own => {
             MemberStep::Supervise
         }
-        // It led an older epoch, and the catalog moved on and back: realigning is for followers.
+        // The engine is still primary of an older epoch, although the catalog has failed over and back. Stop it: only followers
+        // are realigned.
         (_, EngineFacts::Leads) => MemberStep::Stop,
         (CopyFacts::Led(lineage), _)
             if facts.primary_down && facts.failed && *lineage == facts.own =>

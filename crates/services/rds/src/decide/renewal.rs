@@ -9,7 +9,7 @@ use quorate_base::NodeId;
 use crate::model::{Instance, Order, Status, Topology};
 use crate::offerings::find_class;
 
-/// The order that begins it, for an instance whose pending changes are due.
+/// Chooses the operation that starts a change of class or minor version, once the pending changes are due.
 #[must_use]
 pub fn decide_renewal(instance: &Instance) -> Order {
     let settings = &instance.settings;
@@ -29,10 +29,10 @@ pub fn decide_renewal(instance: &Instance) -> Order {
     }
 }
 
-/// The next step of a standby's agent in a renewal.
+/// The next step of a standby's agent in a change of class or minor version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RenewalStep {
-    /// Nothing.
+    /// Leave the standby as it is.
     Keep,
     /// Start the engine again.
     Restart,

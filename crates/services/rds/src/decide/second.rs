@@ -23,17 +23,17 @@ pub struct SecondFacts<'a> {
 /// The next step for the second standby.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SecondStep {
-    /// Nothing.
+    /// Leave the standbys as they are.
     Keep,
     /// Let the two standbys change places.
     Exchange,
-    /// Make one in the zone that has no member.
+    /// Create the second standby in the zone that has no member.
     Place,
-    /// Make it anew on another node of its zone.
+    /// Rebuild the second standby on another node of its zone.
     Move,
 }
 
-/// Decides what to do.
+/// Decides the next step for a Multi-AZ DB cluster's second standby.
 #[must_use]
 pub fn decide_second(facts: &SecondFacts<'_>) -> SecondStep {
     let topology = facts.topology;
@@ -44,7 +44,7 @@ pub fn decide_second(facts: &SecondFacts<'_>) -> SecondStep {
     let Some(second) = &topology.second else {
         return match first {
             Some(_) => SecondStep::Place,
-            // The first one has no place yet.
+            // The first standby has not been placed yet.
             None => SecondStep::Keep,
         };
     };

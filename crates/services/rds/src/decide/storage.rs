@@ -9,12 +9,12 @@ use crate::model::{DataReport, Desired, Instance, Status, StorageState};
 
 /// The minimum step of storage autoscaling, in gibibytes.
 const GROWTH_GIB_MIN: u32 = 10;
-/// Any growth is by so much of the storage at least.
+/// The minimum storage increase, as a percentage of the current size.
 const GROWTH_PERCENT_MIN: u32 = 10;
 /// The number of hours over which the last hour's growth is extrapolated.
 const PREDICTED_HOURS: u64 = 7;
 const HOUR: Duration = Duration::from_secs(3_600);
-/// Time between two figures that are kept of the last hour.
+/// The interval between the samples of data size that are kept for the last hour.
 const FIGURE_EVERY: Duration = Duration::from_secs(60);
 
 /// The free percentages at which the low-storage state begins and ends.
@@ -91,7 +91,7 @@ pub struct GrowthRules {
 }
 
 impl Default for GrowthRules {
-    /// Five minutes and six hours.
+    /// Storage grows after five minutes of low space, and at most every six hours.
     fn default() -> GrowthRules {
         GrowthRules {
             after_ms: 300_000,
@@ -103,17 +103,18 @@ impl Default for GrowthRules {
 /// The next change to an instance's storage.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StorageStep {
-    /// It becomes a limit, at this size: more than was asked for where the instance holds that much already.
+    /// Start enforcing the allocated storage, at this size. It exceeds the requested size if the instance already holds that
+    /// much.
     Limit(u32),
-    /// Logs begin to count, at this size: a larger one if they would otherwise stop the instance's writes.
+    /// Start counting logs against the storage, at this size: a larger one if they would otherwise stop the instance's writes.
     CountLogs(u32),
-    /// Little is free.
+    /// Free storage has become low.
     Low,
-    /// More is free again.
+    /// Free storage is no longer low.
     Ample,
-    /// It grows by itself, to this size.
+    /// Autoscale the storage to this size.
     Grow(u32),
-    /// It should grow by itself, and does not.
+    /// Storage autoscaling is due but not possible, for this reason.
     Refuse(String),
 }
 
@@ -207,7 +208,7 @@ pub struct LastHour {
 }
 
 impl LastHour {
-    /// Takes a figure in, and says by how much the data has grown within the hour: as far back as it is known.
+    /// Records a sample of the data's size, and returns the growth over the known part of the last hour.
     pub fn take(&mut self, now: Instant, bytes: u64) -> u64 {
         while self
             .figures

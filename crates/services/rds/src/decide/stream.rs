@@ -38,7 +38,7 @@ impl StreamWatch {
         (streams, now.saturating_duration_since(since))
     }
 
-    /// An engine that has just started may take its time.
+    /// Resets the stream's timeout, because the engine has just started.
     pub fn started(&mut self) {
         *self = StreamWatch::default();
     }
@@ -47,11 +47,11 @@ impl StreamWatch {
 /// The fresh copy beside the present one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FreshCopy {
-    /// There is none, or one of an older lineage.
+    /// There is no fresh copy, or only one from an older source or epoch.
     None,
-    /// It is being made.
+    /// The fresh copy is being made.
     Growing,
-    /// It is whole.
+    /// The fresh copy is complete.
     Whole,
 }
 
@@ -71,17 +71,17 @@ pub struct StreamFacts {
 /// The next step for a follower's stream and fresh copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StreamStep {
-    /// Nothing.
+    /// No action is needed.
     Keep,
     /// Begin a fresh copy beside the present one.
     Copy,
-    /// Remove the fresh copy: the present one does.
+    /// Remove the fresh copy, because the present one works.
     Discard,
     /// Replace the present copy by the fresh one.
     Take,
 }
 
-/// Decides what comes next.
+/// Decides whether to start, discard or switch to a follower's fresh copy.
 #[must_use]
 pub fn decide_stream(facts: StreamFacts) -> StreamStep {
     let does = facts.streams || !facts.has_upstream;

@@ -31,7 +31,7 @@ pub struct SyncFacts {
 /// The agent's next step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SyncStep {
-    /// Nothing.
+    /// Leave synchronous replication as it is.
     Keep,
     /// Make the engine wait, by the sync barrier.
     StartWaiting,
@@ -43,7 +43,7 @@ pub enum SyncStep {
     StopWaiting,
 }
 
-/// Decides the next step.
+/// Decides the primary's next step in synchronous replication.
 #[must_use]
 pub fn decide_sync(facts: SyncFacts) -> SyncStep {
     let SyncFacts {
@@ -55,7 +55,8 @@ pub fn decide_sync(facts: SyncFacts) -> SyncStep {
         lost,
     } = facts;
     match (in_sync, waits) {
-        // The catalog promises what the engine does not do: after a restart at most, and before it serves.
+        // The catalog says in sync, but the engine does not wait for its standby. That happens only after a restart, before it
+        // serves.
         (true, false) => SyncStep::StartWaiting,
         (true, true) if !wanted || lost => SyncStep::DeclareNotInSync,
         (true, true) => SyncStep::Keep,

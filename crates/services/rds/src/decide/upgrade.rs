@@ -12,11 +12,11 @@ use crate::offerings::{Program, family_of, major_of, program_version, series_of,
 /// The next step of an upgrade.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum UpgradeStep {
-    /// A snapshot of the earlier version.
+    /// Take a snapshot of the old version.
     Save,
     /// Upgrade the data.
     Change,
-    /// It ends: there is no snapshot to go back to.
+    /// Abandon the upgrade, because there is no snapshot to go back to.
     GiveUp,
 }
 
@@ -30,7 +30,7 @@ pub fn decide_upgrade(
 ) -> Option<UpgradeStep> {
     match (&upgrade.stage, saved) {
         (UpgradeStage::Checking | UpgradeStage::Changing, _) => None,
-        // As at AWS, where backups are on.
+        // As at AWS, take a pre-upgrade snapshot only if backups are enabled.
         (UpgradeStage::Checked, _) if days > 0 => Some(UpgradeStep::Save),
         (UpgradeStage::Checked, _) => Some(UpgradeStep::Change),
         (UpgradeStage::Saving(_), Some(SnapshotStatus::Creating)) => None,
@@ -42,9 +42,9 @@ pub fn decide_upgrade(
 /// The next step of a PostgreSQL replica whose source is upgraded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReplicaStep {
-    /// It gets this version, too, as soon as its source has it.
+    /// The replica is upgraded to this version as soon as its source is.
     Join(MajorUpgrade),
-    /// It keeps its version: so does the source.
+    /// The replica keeps its version, because its source does.
     Stay,
 }
 
@@ -92,7 +92,7 @@ pub fn decide_replica(replica: &Instance, source: &Instance) -> Option<ReplicaSt
     }))
 }
 
-/// The parameter group that instances of a version have by themselves.
+/// The name of an engine version's default parameter group.
 #[must_use]
 pub fn default_group(engine: &str, version: &str) -> String {
     format!("default.{}", family_of(engine, version))

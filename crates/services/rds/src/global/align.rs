@@ -84,7 +84,7 @@ pub(super) fn decide_role(global: &GlobalCluster, here: &RegionName, cluster: &C
     if is_home && own.demotion.is_none() {
         promote(&mut next);
     } else if cluster.followed().is_none() {
-        // The first visit to the primary finds its names.
+        // The source's names are filled in at the first poll of the primary's region.
         next.replicates = Some(ReplicationSource {
             id: global.name.clone(),
             resource_id: own.global.clone(),
@@ -126,7 +126,7 @@ pub(super) fn align(
             },
         );
     }
-    // A region that is lost, or follows another one by now, does not take its leave.
+    // Remove stale followers here: a region that is lost, or now follows another, does not deregister itself.
     for stale in view.select(|it: &Follower| {
         it.source == *id && (global.home != *here || !global.members.contains_key(&it.region))
     })? {

@@ -98,7 +98,7 @@ impl GlobalController {
     }
 }
 
-/// Why the primary must take writes again.
+/// Why a switchover must be canceled, so that the primary takes writes again.
 pub(super) fn decide_cancellation(
     global: &GlobalCluster,
     primary: &Cluster,

@@ -15,17 +15,17 @@ use serde::de::DeserializeOwned;
 use super::{GlobalCluster, write};
 use crate::events::ResourceOwner;
 
-/// Records by their ids. The answer has those of which the other region knows better.
+/// The gossip RPC. It sends global clusters' records by id, and returns those that the other region has newer.
 const EXCHANGE: &str = "rds.global-exchange";
-/// An id, the record as it was read, and its successor. The answer is the record that stands.
+/// The compare-and-set RPC. It sends an id, the record as read and its new version, and returns the resulting record.
 const PROPOSE: &str = "rds.global-propose";
-/// A silent region holds up a request, or a primary's first start, for so long.
+/// The gossip timeout, which bounds how long a silent region delays a request or a primary's first start.
 const SPREAD_WITHIN: Duration = Duration::from_secs(2);
 const PROPOSALS_MAX: usize = 8;
 
 type Records = BTreeMap<String, GlobalCluster>;
 
-/// This region's copies, and its links to the others.
+/// This region's copies of global clusters' records, and its links to other regions.
 #[derive(Clone)]
 pub struct Copies {
     pub(crate) catalog: Catalog,
@@ -66,7 +66,7 @@ impl Copies {
             })
     }
 
-    /// Writes `next` if the present record lets it. Returns the one that stands.
+    /// Writes `next` if the present record passes the check. Returns the resulting record.
     async fn store(
         &self,
         id: &str,

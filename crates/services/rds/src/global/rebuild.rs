@@ -13,7 +13,7 @@ use crate::events::{ResourceOwner, cluster_event};
 use crate::model::{Contact, EventCategory, SnapshotStatus, resource_id};
 use crate::proxies::Proxy;
 
-/// `keeps_data` asks for a snapshot of the old volume.
+/// Starts rebuilding a secondary on a new volume. `keeps_data` asks for a snapshot of the old volume.
 pub(crate) fn begin_rebuild(
     owner: &ResourceOwner,
     global: &GlobalCluster,
@@ -59,7 +59,7 @@ pub(crate) fn begin_rebuild(
 pub(crate) fn rebuilt(old: &Cluster, now: UnixMillis) -> Option<Cluster> {
     let mut own = old.global.clone()?;
     let rebuild = own.rebuild.take()?;
-    // The snapshot brings the sizes.
+    // The page and group sizes are filled in from the snapshot.
     let restore = ClusterRestore {
         from: RestoreSource::Snapshot {
             id: ClusterFollowing::seed(&rebuild.resource_id),

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::clusters::model::Lineage;
 use crate::model::Tag;
 
-/// Id in the catalog: `GlobalClusterResourceId`.
+/// A global cluster. Id in the catalog: `GlobalClusterResourceId`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the others are AWS's parameters")]
 pub struct GlobalCluster {
@@ -36,7 +36,7 @@ pub struct GlobalCluster {
     pub fork: Option<Position>,
     /// The last event for all members, with the version that it was added to.
     pub news: Option<(u64, String)>,
-    /// A tombstone, or a region that was away would bring the record back.
+    /// Whether this is a tombstone. Without one, a region that was down would resurrect the record.
     pub is_deleted: bool,
 }
 
@@ -73,7 +73,7 @@ pub enum Transition {
 }
 
 impl GlobalCluster {
-    /// Two regions that were apart may have used one name. The one with a member here is meant.
+    /// Finds a global cluster by name. If partitioned regions have used one name twice, prefers the one with a member here.
     pub(crate) fn named(
         view: &View,
         here: &RegionName,
@@ -114,7 +114,7 @@ impl GlobalCluster {
         }
     }
 
-    /// Of two copies, the one with the higher rank stands.
+    /// The rank that resolves conflicts between two regions' copies of the record: the higher one wins.
     pub(crate) fn rank(&self) -> (&Lineage, u64, u64) {
         (&self.history, self.term, self.version)
     }
@@ -131,7 +131,7 @@ impl GlobalCluster {
         self.news = Some((self.version, message));
     }
 
-    /// Returns the former home.
+    /// Makes `to` the home region, and returns the former one.
     pub(crate) fn move_home(&mut self, to: &RegionName) -> RegionName {
         self.term += 1;
         self.members
@@ -147,7 +147,8 @@ impl GlobalCluster {
         });
     }
 
-    /// Begins a history. This is the only change that needs no consent of the home region.
+    /// Fails over to `to`, which begins a new history of writes. This is the only change that needs no consent of the home
+    /// region.
     pub(crate) fn fail_over(&mut self, to: &RegionName, now: UnixMillis) {
         self.history = Lineage {
             since: now.max(UnixMillis(self.history.since.0 + 1)),

@@ -104,12 +104,12 @@ impl Site {
         if let Some(demotion) = &mut own.demotion {
             *demotion = Demotion::At(Position::default());
         }
-        // A rebuild.
+        // Simulate a rebuild, which adopts the primary's history.
         own.history = self.global.history.clone();
         self.cluster = decide_role(&self.global, &self.name, &self.cluster);
     }
 
-    /// `ready` is a region that has all of this one's log.
+    /// Advances this region's switchover. `ready` is a region that has all of this region's log.
     fn advance(&mut self, ready: &RegionName) {
         let epoch = self.cluster.epoch;
         match self.global.transition.clone() {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::offerings::Program;
 
-/// It is part of an engine's parameters, so it holds through restarts and failovers.
+/// How far clients may use a database. This is part of an engine's parameters, so it holds through restarts and failovers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Access {
     /// No restriction.

@@ -34,7 +34,7 @@ pub struct InstanceBackup {
     pub archiver: Option<Archiver>,
     /// Stretches of the log, oldest first. Between two of them something is missing.
     pub chains: Vec<LogChain<LogOffset>>,
-    /// Where the last one ends.
+    /// The engine's log position at which the last chain ends.
     pub end: Option<LogPlace>,
     /// Folders of the archive that nobody needs any more.
     pub going: BTreeSet<String>,
@@ -44,7 +44,7 @@ pub struct InstanceBackup {
     /// The restore that shows, or last tried to show, that the backups are of use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<Trial>,
-    /// When that last went well.
+    /// The last successful trial restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proved: Option<Proved>,
     /// The checksums for the trial that is due or under way.
@@ -53,12 +53,12 @@ pub struct InstanceBackup {
     /// Where the next checksums begin, of data that is too large for one run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rotation: Option<Rotation>,
-    /// The last time that the log was found not to give the primary's data.
+    /// The last time that the log was found not to reproduce the primary's data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspect: Option<SuspectLog>,
 }
 
-/// Log that does not give the primary's data, by a trial or by a standby that stopped at it.
+/// A finding that the log does not reproduce the primary's data, made by a trial restore or by a standby that stopped at it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SuspectLog {
     /// When that was found. Later restores need a snapshot from after this.
@@ -110,8 +110,7 @@ impl InstanceBackup {
         })
     }
 
-    /// The backup as it is for an engine whose data became that of another major version with the epoch `upgraded`: log of
-    /// before ends there.
+    /// The backup with its log chain ended, if that chain predates the major upgrade at epoch `upgraded`.
     #[must_use]
     pub fn since_upgrade(&self, upgraded: Option<Epoch>) -> InstanceBackup {
         let mut record = self.clone();
@@ -157,7 +156,7 @@ impl InstanceBackup {
             .extend(order.map(|order| order.folder(resource_id)));
     }
 
-    /// Counts a file of the log, with which a chain begins where none goes on. False when it does not follow.
+    /// Appends a log file, starting a new chain if none is open. Returns false if the file does not follow the last one.
     pub fn add(&mut self, file: &ArchivedFile<LogOffset>, end: &LogPlace, now: UnixMillis) -> bool {
         let is_added = quorate_backup::add_file(&mut self.chains, file)
             || quorate_backup::begin_chain(&mut self.chains, file, now);
@@ -169,8 +168,8 @@ impl InstanceBackup {
 
     /// The offset at which the next file begins.
     ///
-    /// A new chain's follows from the time, at a MiB a millisecond. So it is also above the offsets of a history that this region
-    /// has lost, and that another region's replicated backups still have.
+    /// A new chain's offset follows from the time, at a MiB a millisecond. So it is also above the offsets of a history that this
+    /// region has lost, and that another region's replicated backups still have.
     #[must_use]
     pub fn next_offset(&self, now: UnixMillis) -> LogOffset {
         let of_time = LogOffset(now.0 << 20);
@@ -194,7 +193,7 @@ pub struct RestoreLog {
     pub of: String,
     /// The target time; none means all of the log.
     pub to: Option<UnixMillis>,
-    /// The files, from the base on or from before it.
+    /// The archived log files, starting at or before the base snapshot.
     pub runs: Vec<LogRun<LogOffset>>,
 }
 

@@ -75,7 +75,7 @@ pub fn reported_name(id: &str) -> &str {
     cluster_named(id).unwrap_or(id)
 }
 
-/// A sentence about an instance as it reads of a Multi-AZ DB cluster.
+/// Rewords a message about a DB instance so that it refers to a Multi-AZ DB cluster.
 #[must_use]
 pub fn told_of_cluster(sentence: &str) -> String {
     sentence

@@ -8,11 +8,11 @@ use quorate_control::{Dated, Record};
 /// One event. Id in the catalog: `{millis:013}-{random}`, so that ids order by time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
-    /// When.
+    /// When the event happened.
     pub at: UnixMillis,
     /// The kind of resource.
     pub source: EventSource,
-    /// Its identifier.
+    /// The resource's identifier.
     pub source_id: String,
     /// Its ARN.
     pub source_arn: String,
@@ -46,11 +46,11 @@ pub enum EventCategory {
     Backup,
     /// Starts, stops and restarts.
     Availability,
-    /// Settings.
+    /// A resource's settings were changed.
     ConfigurationChange,
-    /// Made.
+    /// A resource was created.
     Creation,
-    /// Gone.
+    /// A resource was deleted.
     Deletion,
     /// A change of primary.
     Failover,
@@ -60,9 +60,9 @@ pub enum EventCategory {
     LowStorage,
     /// Versions and upkeep.
     Maintenance,
-    /// Something to know.
+    /// An informational event.
     Notification,
-    /// Mended.
+    /// A resource has recovered from a fault.
     Recovery,
     /// Replicas.
     ReadReplica,

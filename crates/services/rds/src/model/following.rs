@@ -16,16 +16,16 @@ pub enum Purpose {
     Backups(u32),
 }
 
-/// The outcome of the last visits to the source's region.
+/// The outcome of the last polls of the source's region.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Contact {
-    /// That region does not know of this one's wish yet.
+    /// The source's region does not know of this follower yet.
     Pending,
-    /// It answers.
+    /// The source's region answers.
     Made,
-    /// It has not answered for a while, for this reason.
+    /// The source's region has not answered for a while, for this reason.
     Lost(String),
-    /// Nothing more comes from there. The record goes once that region knows it, or with the replica.
+    /// Replication has ended. The record is removed once the source's region knows that, or with the replica.
     Ended,
 }
 
@@ -36,7 +36,7 @@ pub struct Following {
     pub region: RegionName,
     /// The source's identifier there.
     pub name: String,
-    /// The source's record, as of the last visit.
+    /// The source's record, as of the last poll of its region.
     pub source: Instance,
     /// Why it is followed.
     pub purpose: Purpose,
@@ -45,7 +45,7 @@ pub struct Following {
 }
 
 impl Following {
-    /// The record after a visit that found its source; none if that changes nothing.
+    /// The record after a poll that found its source; none if that changes nothing.
     #[must_use]
     pub fn met(&self, name: String, source: Instance) -> Option<Following> {
         let met = Following {
@@ -66,7 +66,7 @@ impl Record for Following {
 /// Another region's [`Following`] or `ClusterFollowing` of a source in this one. Id in the catalog: [`Follower::id`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Follower {
-    /// That region.
+    /// The follower's region.
     pub region: RegionName,
     /// The source's resource id.
     pub source: String,

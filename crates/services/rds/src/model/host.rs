@@ -35,13 +35,13 @@ pub struct Host {
     /// Whether the node answers an [`EngineInquiry`], and leaves out the parameters that a group marks as ignored.
     #[serde(default)]
     pub describes_engines: bool,
-    /// Whether the node knows Serverless and the Data API. Another one would drop their settings from a cluster's record.
+    /// Whether the node knows Serverless and the Data API. An older node would drop their settings from a cluster's record.
     #[serde(default)]
     pub knows_serverless: bool,
     /// Whether the node restores into later versions and into Aurora, and gives clusters Aurora's defaults.
     #[serde(default)]
     pub knows_migrations: bool,
-    /// Whether the node knows blue/green deployments and global clusters. Another one would let clients write to both sides.
+    /// Whether the node knows blue/green deployments and global clusters. An older node would let clients write to both sides.
     #[serde(default)]
     pub knows_switchovers: bool,
 }
@@ -61,7 +61,7 @@ pub struct EngineVersion {
 pub struct EngineInquiry {
     /// The engine.
     pub of: EngineVersion,
-    /// When a node took it on.
+    /// When a node claimed the request.
     pub taken_at: Option<UnixMillis>,
     /// Why that node could not answer.
     pub failure: Option<String>,
@@ -84,7 +84,7 @@ impl EngineVersion {
 /// The parameters that an engine version has. Id in the catalog: [`EngineVersion::described_id`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EngineParameters {
-    /// In the order of their names.
+    /// The parameters, sorted by name.
     pub parameters: Vec<ParameterSpec>,
 }
 

@@ -14,7 +14,7 @@ pub struct KeyLock {
 impl KeyLock {
     /// AWS's status while the key can come back.
     pub const RECOVERABLE: &str = "inaccessible-encryption-credentials-recoverable";
-    /// AWS's status once it cannot.
+    /// AWS's status once the KMS key is deleted.
     pub const FINAL: &str = "inaccessible-encryption-credentials";
 
     /// The status that users see in place of the stored one.

@@ -38,7 +38,7 @@ pub struct Recorded {
 }
 
 impl Recorded {
-    /// The names of the things that actions of their own have recorded.
+    /// The names of the stored-only settings that separate actions have attached, such as roles.
     pub fn attachments(&self) -> impl Iterator<Item = &'static str> {
         let roles = self.roles.first().map(|_| "AssociatedRoles");
         roles

@@ -48,7 +48,7 @@ pub struct DataReport {
     pub log_bytes: Option<u64>,
     /// The free bytes of the allocated storage.
     pub free_bytes: Option<u64>,
-    /// By how many bytes they grew within the last hour.
+    /// By how many bytes the data grew within the last hour.
     pub grown_bytes: u64,
     /// Whether clients read only, as the storage is used up.
     pub reads_only: bool,

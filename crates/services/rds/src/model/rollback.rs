@@ -73,7 +73,7 @@ impl Topology {
 }
 
 impl Instance {
-    /// A reboot accepts a primary's loss, so one that was ordered before the loss was known must not count.
+    /// Cancels a pending reboot if the primary has lost commits. A reboot accepts that loss, so an earlier order must not count.
     pub(crate) fn drop_reboot_if_behind(&mut self) {
         if self.topology.is_primary_behind() {
             self.order

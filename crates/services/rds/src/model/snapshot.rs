@@ -17,7 +17,7 @@ use crate::model::{
 /// A snapshot of an instance. Id in the catalog: the DB snapshot identifier, in lower case.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
-    /// Names it for ever, as identifiers may be used again: `dbsnapshot-…`.
+    /// The snapshot's permanent id, unlike its reusable identifier: `dbsnapshot-…`.
     pub resource_id: String,
     /// The instance's identifier at the time; the instance may be gone.
     pub instance: String,
@@ -33,14 +33,15 @@ pub struct Snapshot {
     /// Whether it is an automated snapshot, subject to the instance's retention.
     #[serde(default)]
     pub automated: bool,
-    /// The replica that it is taken for: a read replica, by its resource id, or a standby, by its copy's name. Nobody else sees it.
+    /// The replica that this snapshot seeds: a read replica, by its resource id, or a standby, by its copy's name. Users do not
+    /// see such a snapshot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replica: Option<String>,
     /// When it was asked for.
     pub created_at: UnixMillis,
     /// `Status`.
     pub status: SnapshotStatus,
-    /// How often it could not be taken.
+    /// The number of failed attempts to take the snapshot.
     pub failures: u32,
     /// Its object in the archive.
     pub object: Option<SnapshotObject>,
@@ -55,16 +56,16 @@ pub struct Snapshot {
 /// An instance's data in the archive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotObject {
-    /// Its name there.
+    /// The object's name in the archive.
     pub name: String,
-    /// Its size there, with all packs that it needs.
+    /// The snapshot's size in the archive, including all data files (packs) that it needs.
     pub size_bytes: u64,
     /// Bytes of the data.
     pub data_bytes: u64,
-    /// The archived log that goes on from it follows this place.
+    /// The offset in the archived log from which a restore of this snapshot replays.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_from: Option<LogOffset>,
-    /// By when it was complete.
+    /// A time by which the snapshot's copy was complete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub complete_at: Option<UnixMillis>,
 }
@@ -93,7 +94,7 @@ pub struct Restore {
 }
 
 impl Snapshot {
-    /// One that is to be taken of this instance.
+    /// The record of a snapshot that is yet to be taken of this instance.
     #[must_use]
     pub fn of(id: &str, instance: &Instance, resource_id: String, now: UnixMillis) -> Snapshot {
         Snapshot {
@@ -115,7 +116,7 @@ impl Snapshot {
         }
     }
 
-    /// Whether it is being taken, and users know of it: a copy has its data from the beginning.
+    /// Whether a user-visible snapshot is being taken. A copy does not count, as it has its data from the beginning.
     #[must_use]
     pub fn is_taken_for_users(&self) -> bool {
         self.status == SnapshotStatus::Creating

@@ -19,8 +19,8 @@ use quorate_control::DiskStamp;
 pub struct Topology {
     /// Raised by each promotion; 1 at creation.
     pub epoch: Epoch,
-    /// The node that leads at `epoch`: for a read replica, the node that endpoint and standby hang on.
-    /// None until the controller has placed the instance.
+    /// The node that leads at `epoch`: for a read replica, the node that the endpoint and the standby depend on. None until the
+    /// controller has placed the instance.
     pub primary: Option<NodeId>,
     /// The epoch at which the primary's agent last reported that its engine accepts what it should.
     pub serving: Option<Epoch>,
@@ -45,7 +45,7 @@ pub struct Topology {
     /// The newest number that a copy was given; 0 before the first, and in records of earlier versions.
     #[serde(default, skip_serializing_if = "is_none_yet")]
     pub last_incarnation: u32,
-    /// The epoch with which the data became that of another major version. No log of before goes on from there.
+    /// The epoch with which the data became that of another major version. Earlier log cannot be replayed past it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgraded: Option<Epoch>,
     /// Whether the primary may lead with a copy that led at an earlier epoch, because no other copy has served since.

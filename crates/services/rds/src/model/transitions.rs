@@ -33,7 +33,7 @@ impl Topology {
         self.last_incarnation
     }
 
-    /// The standby comes to lead, at the next epoch.
+    /// Promotes the standby, at the next epoch.
     ///
     /// # Panics
     /// When the standby may lack something.
@@ -73,8 +73,8 @@ impl Topology {
         self.second = None;
     }
 
-    /// The second standby takes the place of the one that may come to lead, which becomes the second one if it is there. The
-    /// primary waits for it from then on, and says so.
+    /// Swaps the two standbys of a Multi-AZ DB cluster. The primary then waits for the new first standby, and declares it in
+    /// sync.
     pub fn exchange_standbys(&mut self) {
         let before = self.standby().map(|(node, _)| node.clone());
         if self.second.is_some() {
@@ -83,14 +83,14 @@ impl Topology {
         }
     }
 
-    /// The primary, whose engine had ended, starts again where it was: the standby cannot lead. It must not be waited for,
-    /// either, or the engine would be left to it again.
+    /// Lets a crashed primary restart in place, because its standby cannot lead. The standby no longer counts as in sync, or the
+    /// agent would again wait for a failover to it.
     pub fn restart_primary(&mut self) {
         self.primary_down = false;
         self.in_sync = false;
     }
 
-    /// The primary serves at its epoch; whether it still is the one.
+    /// Records that the primary serves at this epoch. Returns whether it is still the primary.
     pub fn serve(&mut self, primary: &NodeId, at: Epoch) -> bool {
         if !self.is_led_by(primary, at) {
             return false;
@@ -104,21 +104,21 @@ impl Topology {
         true
     }
 
-    /// Others may copy from the primary, and rewind to it.
+    /// Records that others may copy from the primary, and rewind to it.
     pub fn become_followable(&mut self, at: Epoch) {
         if self.epoch == at {
             self.followable = Some(at);
         }
     }
 
-    /// The primary's engine has ended and is not started again at this epoch, if somebody else can lead.
+    /// Records that the primary's engine has ended and is not started again at this epoch, if somebody else can lead.
     pub fn report_down(&mut self, primary: &NodeId, at: Epoch) {
         if self.is_led_by(primary, at) {
             self.primary_down = self.in_sync;
         }
     }
 
-    /// The primary waits for its standby, which has everything. `standby` says which incarnation of it.
+    /// Records that the standby is in sync: it has all commits, and the primary waits for it. `standby` names its incarnation.
     pub fn declare_in_sync(&mut self, primary: &NodeId, at: Epoch, standby: (&NodeId, u32)) {
         let present = self.standby().map(|(node, m)| (node, m.incarnation));
         if self.is_led_by(primary, at) && present == Some(standby) && !self.is_behind(standby.0) {
@@ -126,15 +126,15 @@ impl Topology {
         }
     }
 
-    /// The primary is about to go on without its standby.
+    /// Records that the standby is not in sync, before the primary goes on without it.
     pub fn withdraw_in_sync(&mut self, at: Epoch) {
         if self.epoch == at {
             self.in_sync = false;
         }
     }
 
-    /// A standby is copied afresh: what its primary is about to declare of the old copy, its incarnation `of`, must not hold for
-    /// the new one. Not while it may be promoted.
+    /// Gives a standby that is copied afresh a new incarnation, so that a pending in-sync declaration for the old one, `of`,
+    /// cannot apply. Does nothing while the standby is promotable.
     pub fn begin_another_life(&mut self, node: &NodeId, of: u32, now: UnixMillis) {
         let lives = self.members.get(node).is_some_and(|m| m.incarnation == of);
         if !lives || self.role_of(node) != Some(Role::Standby) || self.is_promotable(node) {
@@ -148,7 +148,7 @@ impl Topology {
         }
     }
 
-    /// Notes how far a member is.
+    /// Records a member's state.
     pub fn set_state(&mut self, node: &NodeId, state: MemberState, now: UnixMillis) {
         if let Some(member) = self.members.get_mut(node).filter(|m| m.state != state) {
             member.state = state;

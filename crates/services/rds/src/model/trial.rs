@@ -20,7 +20,7 @@ pub struct Trial {
     pub failure: Option<String>,
 }
 
-/// A restore that went well, and whose data is whole.
+/// A successful trial restore, whose data was intact.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proved {
     /// When it was over.
@@ -43,9 +43,9 @@ pub struct ChecksumOrder {
 /// The outcome of a request for checksums.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ChecksumOutcome {
-    /// They are in the archive.
+    /// The checksums are in the archive.
     Taken(TakenChecksums),
-    /// Why the trial goes without them.
+    /// No checksums could be taken, for this reason. The trial runs without them.
     Failed(String),
 }
 
@@ -60,7 +60,7 @@ pub struct TakenChecksums {
     pub began: UnixMillis,
     /// An upper bound on the checksums' point in time.
     pub ended: UnixMillis,
-    /// Where the next ones go on.
+    /// Where the next run of checksums continues, if the data is too large for one run.
     pub next: Option<Rotation>,
 }
 

@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 /// one's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MajorUpgrade {
-    /// `EngineVersion` from then on.
+    /// The target `EngineVersion`.
     pub to: String,
     /// The version reported to users in place of the target version.
     pub told: Option<String>,
-    /// The DB parameter group from then on.
+    /// The DB parameter group after the upgrade.
     pub parameter_group: String,
     /// The upgrade's stage.
     pub stage: UpgradeStage,
@@ -30,7 +30,7 @@ pub enum UpgradeStage {
 }
 
 impl MajorUpgrade {
-    /// One that begins.
+    /// Creates an upgrade in its first stage.
     #[must_use]
     pub fn new(to: String, told: Option<String>, parameter_group: String) -> MajorUpgrade {
         MajorUpgrade {

@@ -122,7 +122,7 @@ pub(super) const OF_MYSQL: [Added; 2] = [
     ("skip-character-set-client-handshake", Start, Bool, "0", "Ignores the character set that a client asks for."),
 ];
 
-/// As hosts report the server's own.
+/// The specifications of the parameters that RDS adds, in the form in which hosts report a server's own.
 pub fn added_parameters(program: Program) -> impl Iterator<Item = ParameterSpec> {
     program
         .traits()

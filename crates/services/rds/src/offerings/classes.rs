@@ -97,7 +97,7 @@ const FAMILIES: [Family; 19] = [
     family("r8g", MEMORY_MIB, UP_TO_48),
 ];
 
-/// Older stacks name these. They work, but are not listed: vCPUs and mebibytes each.
+/// Retired instance classes, which older stacks still name. They work, but are not listed: vCPUs and mebibytes each.
 const RETIRED: [(&str, u32, u64); 22] = [
     ("t2.micro", 1, 1_024),
     ("t2.small", 1, 2_048),

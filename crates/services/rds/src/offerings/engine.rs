@@ -15,15 +15,15 @@ pub const AURORA_MYSQL: &str = "aurora-mysql";
 
 /// How versions of `aurora-mysql` begin, on AWS as well.
 const AURORA_BEGINNING: &str = "8.0.mysql_aurora.3";
-/// The same for Aurora MySQL 8.4, which only MySQL of that series runs.
+/// The version prefix of Aurora MySQL 8.4, which only MySQL of that series runs.
 const AURORA_8_4_BEGINNING: &str = "8.4.mysql_aurora.8.4";
 const AURORA_MARK: &str = ".mysql_aurora.";
-/// The separator between that and the program's version, where MariaDB stands in for MySQL.
+/// The separator between AWS's version prefix and the program's version, where MariaDB stands in for MySQL.
 const MARIADB_MARK: &str = ".mariadb.";
-/// As above, where MySQL itself runs a cluster.
+/// The separator between AWS's version prefix and the program's version, where MySQL itself runs a cluster.
 const MYSQL_MARK: &str = ".mysql.";
 const MYSQL_MAJOR: &str = "8.0";
-/// In a version of MySQL or MariaDB; PostgreSQL's have two.
+/// The number of components in a version of MySQL or MariaDB. PostgreSQL's versions have two.
 const MYSQL_NUMBERS: usize = 3;
 /// The first number of MariaDB's versions since 2013. MySQL's are below.
 const MARIADB_FIRST: u32 = 10;
@@ -31,7 +31,7 @@ const MARIADB_FIRST: u32 = 10;
 /// An engine, as a request names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ApiEngine {
-    /// `postgres`: of instances of their own, as the next two.
+    /// `postgres`: an engine of standalone DB instances, like the next two.
     Postgres,
     /// `mariadb`.
     Mariadb,
@@ -107,7 +107,7 @@ impl ApiEngine {
         format!("{}{by} {engine_version}", self.described())
     }
 
-    /// Whether it is a cluster's.
+    /// Whether this is an engine of Aurora clusters.
     #[must_use]
     pub fn is_clusters(self) -> bool {
         matches!(self, ApiEngine::AuroraMysql | ApiEngine::AuroraPostgresql)
@@ -142,7 +142,7 @@ impl ApiEngine {
             .chain(is_8_4.then(|| format!("{AURORA_8_4_BEGINNING}{MYSQL_MARK}{version}")))
     }
 
-    /// The programs that serve it; the first one when a region has all of them.
+    /// The programs that can run this engine, the preferred one first.
     #[must_use]
     pub fn programs(self) -> &'static [Program] {
         match self {
@@ -232,7 +232,7 @@ pub fn program_version(engine_version: &str) -> &str {
     marked(engine_version).map_or(engine_version, |(_, _, version)| version)
 }
 
-/// The parts of a version that names its program: what stands before the mark, that, and the program's version.
+/// Splits a version that names its program into the prefix, the separator and the program's version.
 fn marked(engine_version: &str) -> Option<(&str, &'static str, &str)> {
     let mut marks = [MARIADB_MARK, MYSQL_MARK].into_iter();
     marks.find_map(|mark| {
@@ -241,7 +241,7 @@ fn marked(engine_version: &str) -> Option<(&str, &'static str, &str)> {
     })
 }
 
-/// The version that an engine has whose program is another one than `recorded` says.
+/// The engine version `recorded`, with its program's version replaced by `version`.
 #[must_use]
 pub fn with_program_version(recorded: &str, version: &str) -> String {
     match marked(recorded) {

@@ -20,7 +20,7 @@ const FUNCTIONS: [&str; 4] = ["GREATEST", "LEAST", "SUM", "LOG"];
 /// Why a formula has no value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FormulaError {
-    /// Not of the grammar; the byte where reading stopped.
+    /// The formula has a syntax error.
     #[error("the formula `{text}` cannot be parsed at character {at}")]
     Syntax {
         /// The formula.

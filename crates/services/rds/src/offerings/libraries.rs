@@ -9,7 +9,7 @@ pub struct PreloadLibrary {
     package: Option<&'static str>,
 }
 
-/// Those of PostgreSQL's own contrib packages and the extensions that RDS allows.
+/// The libraries that may be preloaded: those of PostgreSQL's own contrib packages and the extensions that RDS allows.
 pub const PRELOAD_LIBRARIES: [PreloadLibrary; 8] = [
     library("auto_explain", None),
     library("pg_cron", Some("cron")),

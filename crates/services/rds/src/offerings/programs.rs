@@ -41,7 +41,7 @@ pub struct Traits {
     pub is_renewed_after_upgrade: bool,
     /// Whether its configuration is an option file: `-` and `_` in names are alike, and values have no `"` or `\`.
     pub has_option_file: bool,
-    /// How many numbers those versions share that can run each other's data.
+    /// How many leading version components must match for two versions to run each other's data.
     pub(super) series_numbers: usize,
     /// Major versions with the only one that they can be upgraded to.
     pub(super) upgrade_steps: &'static [(&'static str, &'static str)],
@@ -159,7 +159,7 @@ const MYSQL: Traits = Traits {
 };
 
 impl Program {
-    /// Its facts.
+    /// The facts in which this program differs from the others.
     #[must_use]
     pub fn traits(self) -> &'static Traits {
         match self {

@@ -11,7 +11,7 @@ use rand::RngCore;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-/// PostgreSQL's own default since 8.3 of the SCRAM exchange (`scram_iterations`).
+/// The SCRAM iteration count, which is PostgreSQL's default (`scram_iterations`).
 const ITERATIONS: u32 = 4096;
 const SALT_BYTES: usize = 16;
 

@@ -17,7 +17,7 @@ fn series(program: Program, version: &str) -> Vec<u64> {
     version_key(version).into_iter().take(numbers).collect()
 }
 
-/// Those numbers as text, as in `15` or `10.11`.
+/// A version's series as text, as in `15` or `10.11`.
 #[must_use]
 pub fn series_of(program: Program, version: &str) -> String {
     let numbers = series(program, version).into_iter();

@@ -23,7 +23,7 @@ pub struct Database {
     pub pauses: bool,
     /// Its DB instances.
     pub members: Vec<DatabaseMember>,
-    /// The ids of those whose drains hold: they are to reboot, or end their drains themselves.
+    /// The ids of the instances whose proxy drains stay in force: they are about to reboot, or end their drains themselves.
     pub rebooting: Vec<String>,
 }
 

@@ -18,11 +18,11 @@ use crate::model::Instance;
 
 /// The grace period for running transactions.
 const GRACE_MS: u64 = 5_000;
-/// The change goes ahead without the gateways that have not reported.
+/// After this long, a planned change goes ahead without the gateways that have not reported their drain.
 const GO_AHEAD_MS: u64 = GRACE_MS + 1_000;
-/// A change that has not begun by then needs another drain.
+/// A planned change that has not begun after this long needs a new drain.
 const RENEW_MS: u64 = GO_AHEAD_MS + 2_000;
-/// Clients go on, even if the change never came.
+/// After this long a drain expires and clients resume, even if the planned change never came.
 const EXPIRY_MS: u64 = RENEW_MS + 2_000;
 
 /// A planned failover or reboot.
@@ -55,9 +55,9 @@ impl Record for Drain {
 /// Whether an interruption may begin.
 #[derive(Debug)]
 pub enum Clearance {
-    /// It may.
+    /// The interruption may begin.
     Granted,
-    /// It must wait. The plan announces it, unless that is done.
+    /// The interruption must wait. The plan announces it to the gateways, unless that is already done.
     Pending(Option<Plan>),
 }
 
@@ -135,7 +135,7 @@ impl Interruption {
         }
     }
 
-    /// Records that cannot be read hold nothing up.
+    /// Whether the interruption may begin. Unreadable records do not delay it.
     pub fn clearance(&self, view: &View, now: UnixMillis) -> Clearance {
         self.decide(view, now).unwrap_or_else(|error| {
             tracing::error!(%error, "a planned change does not wait for proxies");

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Proxy;
 
-/// Written while the region has proxies. Id in the catalog: the gateway's name.
+/// A gateway's report on its DB proxies, written while the region has proxies. Id in the catalog: the gateway's name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProxyGateway {
     /// When it was written.
@@ -17,7 +17,7 @@ pub struct ProxyGateway {
     pub busy: BTreeSet<String>,
     /// The drains that are complete here, by their ids, with their starts.
     pub drained: BTreeMap<String, UnixMillis>,
-    /// By the proxies' resource ids.
+    /// The health of each proxy's target, by the proxy's resource id.
     pub health: BTreeMap<String, Health>,
 }
 

@@ -26,7 +26,7 @@ pub struct Proxy {
     pub updated_at: UnixMillis,
     pub tags: Vec<Tag>,
     pub group: TargetGroup,
-    /// By their names. One is [`Proxy::DEFAULT`].
+    /// The proxy's endpoints, by name. One is [`Proxy::DEFAULT`].
     pub endpoints: BTreeMap<String, ProxyEndpoint>,
 }
 
@@ -77,7 +77,7 @@ pub struct ProxyEndpoint {
     pub tags: Vec<Tag>,
 }
 
-/// Only recorded: a region has one network.
+/// A proxy endpoint's network settings. They are only stored, since a region has one network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "they are AWS's members")]
 pub struct Network {

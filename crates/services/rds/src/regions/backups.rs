@@ -39,7 +39,7 @@ fn decide_log(
                 continue;
             }
             match own.last_mut() {
-                // It has expired here, or is older than the first snapshot.
+                // Skip this run of log: it has expired here, or is older than the first snapshot.
                 Some(last) if run.after < last.end() => continue,
                 None if run.end < first => continue,
                 Some(last) if last.since == chain.since && last.end() == run.after => {
@@ -59,7 +59,7 @@ fn decide_log(
             .last_mut()
             .filter(|last| last.since == chain.since && last.end() == chain.end())
         {
-            // It stays open until the next one begins: its base may still be on its way.
+            // The chain stays open until the next one begins: its base snapshot may still be in transit.
             (last.until, last.ended) = (chain.until, None);
         }
     }

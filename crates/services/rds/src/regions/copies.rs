@@ -89,7 +89,7 @@ pub(super) trait Copied: Record {
     /// Its source's ARN.
     fn source(&self) -> Option<&str>;
 
-    /// Its own object, and the reader of that if it is a manifest.
+    /// The snapshot's root object, and the function that reads it if it is a manifest.
     fn root(&self, of_clusters: MoveManifest) -> Option<(&str, Option<MoveManifest>)>;
 }
 
@@ -178,7 +178,8 @@ impl Envoy {
         .await
     }
 
-    /// A share ends during a long outage, and a copy from before an upgrade has none. The question opens it again.
+    /// Requests the snapshot again, which renews this region's permission to read it. That permission expires in a long outage,
+    /// and a copy begun by an earlier release has none.
     async fn ask_again<S: Copied>(&self, source: &str) -> Result<(), EnvoyError> {
         if let Ok(arn) = source.parse::<Arn>()
             && let Some((_, id)) = arn.resource.split_once(':')
@@ -214,7 +215,7 @@ impl Envoy {
             .reader()
             .read_to_end(&mut bytes)?;
         let (manifest, parts) = reader(&bytes, &folder).map_err(EnvoyError::Unusable)?;
-        // The manifest first: the removal of a copy that failed finds its parts by it.
+        // Copy the manifest first: the cleanup of a failed copy uses it to find the parts.
         let mut file = ScratchFile::new_in(&self.scratch)?;
         file.write_all(&manifest)?;
         self.store(&object.parse()?, &file).await?;

@@ -1,4 +1,4 @@
-//! Visits the regions that this one follows, while this node's voter leads the catalog.
+//! Polls the regions that this one follows, while this node's voter leads the catalog.
 //!
 //! Each step starts from the records and can be repeated, also beside one that still runs on an earlier leader.
 
@@ -29,12 +29,12 @@ use crate::model::{
 };
 
 const STEP_EVERY: Duration = Duration::from_secs(1);
-/// A region that fails for a shorter time, as in an election, is not reported.
+/// How long another region must fail before that is reported, so that an election goes unnoticed.
 const FAILING_MAX: Duration = Duration::from_secs(3);
 /// Snapshots that are copied at once: each has one object on this node's disk.
 const COPIES_MAX: usize = 4;
 
-/// This node as the place from which other regions are visited.
+/// The task that polls other regions for the replicas, snapshot copies and backups that this region follows.
 pub struct Envoy {
     /// The catalog.
     pub catalog: Catalog,
@@ -83,16 +83,16 @@ enum Job {
     FollowCluster(String),
     Copy(String),
     CopyCluster(String),
-    /// Of the records of global clusters.
+    /// Exchange the records of global clusters with this region.
     Gossip(RegionName),
-    /// To the home region of a global cluster.
+    /// Report this region's member to the home region of this global cluster.
     Report(String),
-    /// Of a follower whose region was unlinked, so that its source keeps no log for it.
+    /// Remove a follower whose region was unlinked, so that its source keeps no log for it.
     Forget(String),
 }
 
 impl Envoy {
-    /// Works until the future is dropped.
+    /// Polls other regions while this node leads the catalog, until the future is dropped.
     pub async fn run(self, voter: Arc<Replica>) {
         if self.scratch.exists()
             && let Err(error) = std::fs::remove_dir_all(&self.scratch)
@@ -190,7 +190,7 @@ impl Envoy {
                 Err(error) => tracing::debug!(?job, %error, "another region is asked again"),
             }
             tokio::select! {
-                // Clients wait for a switchover's news.
+                // Gossip a change at once, because clients wait during a switchover.
                 Ok(()) = globals.changed(), if matches!(job, Job::Gossip(_)) => {}
                 () = tokio::time::sleep(STEP_EVERY) => {}
             }

@@ -44,7 +44,8 @@ impl Envoy {
         }
     }
 
-    /// A region with members is called even without news, so that its loss is noticed.
+    /// Exchanges the records of global clusters with a region. A region with members is called even without news, so that its
+    /// loss is noticed.
     pub(super) async fn gossip(
         &self,
         region: &RegionName,
@@ -63,7 +64,7 @@ impl Envoy {
         Ok(())
     }
 
-    /// The region reports itself again when it is back.
+    /// Marks an unreachable region's members of global clusters as disconnected. The region reports them again when it is back.
     pub(super) async fn lose_members(&self, region: &RegionName) -> Result<(), CatalogError> {
         let disconnect = |global: &mut GlobalCluster| {
             global

@@ -10,20 +10,21 @@ use crate::clusters::model::{Cluster, ClusterSnapshot};
 use crate::decide::upgrade::default_group;
 use crate::model::{Follower, Instance, LogOffset, Settings, Snapshot};
 
-/// [`Wanted`]; the answer is the record, if there is one.
+/// The RPC that looks up a record. It takes a [`Wanted`], and returns the record if there is one.
 pub(crate) const FIND: &str = "rds.find";
-/// [`Visit`]; the answer is [`News`].
+/// The RPC with which a follower polls its source. It takes a [`Visit`], and returns [`News`].
 pub(super) const VISIT: &str = "rds.visit";
-/// [`Visit`] for a replica cluster; the answer is a [`ClusterSource`], if that can still be followed.
+/// The RPC with which a replica cluster polls its source. It takes a [`Visit`]; the answer is a [`ClusterSource`], if that can
+/// still be followed.
 pub(super) const VISIT_CLUSTER: &str = "rds.visit-cluster";
-/// The id of a `Following` that has ended.
+/// The RPC that deregisters a follower. It takes the id of a `Following` that has ended.
 pub(super) const LEAVE: &str = "rds.leave";
 
 /// A record, by its id.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Wanted {
     Instance(String),
-    /// With its volume.
+    /// A cluster's record, with that of its volume.
     Cluster(String),
     Snapshot(String),
     ClusterSnapshot(String),
@@ -44,7 +45,7 @@ pub(super) struct Visit {
     pub(super) may_begin: bool,
     /// The snapshot that a replica waits for.
     pub(super) seed: Option<String>,
-    /// A secondary follows whichever cluster of its history the region has.
+    /// The follower's membership in a global cluster. A secondary follows whichever cluster of its history the region has.
     #[serde(default)]
     pub(super) global: Option<Membership>,
 }

@@ -276,7 +276,7 @@ fn global_primary(
     Ok(member_of(view, &theirs.global)?.filter(|it| is_member && leads(&it.record)))
 }
 
-/// A region reaches only the engines that its own replicas follow.
+/// Finds the primary that a tunnel leads to. A region reaches only the engines that its own replicas follow.
 fn primary_of(
     view: &View,
     from: &RegionName,

@@ -34,7 +34,7 @@ use crate::offerings::Program;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(15);
 const BUFFER_BYTES: usize = 64 << 10;
-/// A replica needs three at most: its stream, and two for a fresh copy.
+/// The connection limit of a relay. A replica needs three at most: its stream, and two for a fresh copy.
 const CONNECTIONS_MAX: usize = 16;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
@@ -124,7 +124,7 @@ impl Way {
             .peer_certificates()
             .and_then(<[_]>::first);
         let certificate = certificate.and_then(|der| webpki::EndEntityCert::try_from(der).ok());
-        // The region's authority also signs for gateways and neighbours.
+        // Check the certificate's name too: the region's authority also signs for gateways and other regions.
         if !certificate
             .is_some_and(|certificate| certificate.subject().ends_with(REPLICATION_ROLE.as_bytes()))
         {

@@ -66,7 +66,7 @@ impl Envoy {
             seed: seed.as_ref().map(|seed| seed.record.resource_id.clone()),
         };
         let txn = match self.visit(&following.record, &visit).await? {
-            // The upgrade was pending when the replica was made.
+            // The source's major upgrade was already pending when this replica was created, and has left the replica behind.
             News::There(source) if is_left_behind(&replica.record, &source.instance) => self.end(
                 following,
                 &replica,
@@ -133,7 +133,8 @@ impl Envoy {
             .fold(txn, |txn, met| txn.replace(following, met))
     }
 
-    /// As at AWS, the deletion of its source promotes a replica of MySQL or MariaDB, but not one of PostgreSQL.
+    /// Ends a cross-region replica's replication. As at AWS, the deletion of its source promotes a replica of MySQL or MariaDB,
+    /// but not one of PostgreSQL.
     fn end(&self, following: &Stored<Following>, replica: &Stored<Instance>, why: &str) -> Txn {
         let mut record = replica.record.clone();
         if record.topology.serving.is_none() {

@@ -21,7 +21,8 @@ pub struct Reception {
 }
 
 impl Reception {
-    /// A snapshot may have parts in the folders of earlier ones, which only its manifest tells.
+    /// Lets another region read a snapshot's objects. A snapshot may have parts in the folders of earlier ones, which only its
+    /// manifest tells.
     pub(super) async fn share(
         &self,
         with: &RegionName,
@@ -43,7 +44,7 @@ impl Reception {
         Shares::of(&self.catalog, with).open(object, folders).await
     }
 
-    /// A lost or damaged manifest has none. The copy meets the same fault, and reports it.
+    /// The objects that a manifest lists; none if it is lost or damaged. The copy meets the same fault, and reports it.
     async fn parts(
         &self,
         object: &str,

@@ -27,7 +27,7 @@ pub struct Trust {
     replicas: BTreeSet<String>,
     /// The names of its global writer endpoints, in all regions.
     global_names: Vec<String>,
-    /// None only until the first node of this release has registered.
+    /// The key of the replication certificate authorities. None only until the first node of this release has registered.
     key: Option<String>,
     has_earlier_nodes: bool,
 }

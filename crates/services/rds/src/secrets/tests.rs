@@ -49,7 +49,7 @@ async fn password(world: &World, secret: &str) -> String {
     value["password"].as_str().unwrap().to_owned()
 }
 
-/// As the controller and the agent do.
+/// Applies the pending password, as the controller and the agent would.
 async fn give_to_engine(world: &World) {
     let take = |instance: &mut Instance| {
         let verifier = instance.pending.master_verifier.take().unwrap();

@@ -10,7 +10,7 @@ use super::service::Request;
 use crate::managed::Secret;
 
 impl Request<'_> {
-    /// Without `MaxResults` there is one page.
+    /// The request's pagination. Without `MaxResults` there is one page.
     pub(super) fn pager(&self) -> Result<Pager, Refusal> {
         Pager::new(
             self.input.max_results.within(1..=100)?.unwrap_or(u64::MAX),

@@ -87,7 +87,7 @@ impl Request<'_> {
         let waits = version.is_none() && stage != Some(PENDING);
         let (Stored { id, record, .. }, is_pending) = loop {
             let (secret, is_pending) = self.staged().await?;
-            // In either direction: another host's clock may be ahead.
+            // Use the absolute difference: another host's clock may be ahead.
             let age_ms = UnixMillis::now().0.abs_diff(secret.record.changed_at.0);
             if !(waits && is_pending && age_ms < ROTATION_WAIT_MS) {
                 break (secret, is_pending);
@@ -192,7 +192,7 @@ impl Request<'_> {
         }
     }
 
-    /// Gives the secret other rules. RDS's secrets are never without.
+    /// Sets the secret's rotation schedule. A secret that RDS manages always has one.
     async fn reschedule(&self, schedule: Schedule) -> Result<Value, Refusal> {
         retry(|| async {
             let secret = self.secret().await?;

@@ -16,10 +16,10 @@ use super::service::{CURRENT, PREVIOUS, Request};
 use crate::api::model::Op;
 use crate::managed::SecretVersion;
 
-/// Every process of a region holds a copy of the catalog.
+/// The most secrets in a region. Every process of a region holds a copy of the catalog.
 const SECRETS_MAX: usize = 1_000;
 const RECORD_BYTES_MAX: usize = 256 << 10;
-/// AWS's bound.
+/// AWS's size limit of a secret's value.
 const VALUE_BYTES_MAX: usize = 65_536;
 
 /// A secret. Id in the catalog: its name.
@@ -31,9 +31,9 @@ pub(crate) struct OwnSecret {
     changed_at: UnixMillis,
     pub(crate) goes_at: Option<UnixMillis>,
     description: Option<String>,
-    /// As the user named it.
+    /// The secret's KMS key, as the user named it.
     key: Option<String>,
-    /// The key that this name meant then.
+    /// The KMS key that the user's name for it resolved to when it was set.
     #[serde(default)]
     pub(super) bound_key: Option<String>,
     tags: BTreeMap<String, String>,
@@ -165,7 +165,7 @@ impl Request<'_> {
         let all = self.catalog.list::<OwnSecret>().await?;
         if let Some(Stored { record, .. }) = all.iter().find(|stored| stored.id == name) {
             record.require_live()?;
-            // An SDK repeats a call whose answer was lost.
+            // A known token means that an SDK is retrying a call whose response was lost.
             if self
                 .input
                 .client_request_token
@@ -315,7 +315,8 @@ impl Request<'_> {
         )
     }
 
-    /// A list and a description have different names for the `stages`.
+    /// Describes a user's secret. `stages` is the field name for its version stages, which differs between lists and
+    /// descriptions.
     pub(super) fn own_entry(
         &self,
         Stored { id, record, .. }: &Stored<OwnSecret>,

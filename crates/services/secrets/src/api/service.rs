@@ -54,7 +54,7 @@ impl Request<'_> {
 }
 
 impl SecretsService {
-    /// `is_forwarded` says whether another endpoint has the secrets that these regions lack.
+    /// Creates the service. `is_forwarded` says whether another endpoint has the secrets that these regions lack.
     pub fn new(
         regions: impl IntoIterator<Item = (RegionName, Catalog)>,
         databases: &'static dyn Databases,

@@ -218,7 +218,7 @@ fn placeholders_must_be_defined() {
             "a = :x AND name = :s",
             "Attribute name is a reserved keyword; reserved keyword: name",
         ),
-        // Then what is wrong first in the text.
+        // After the lexical checks, the leftmost error is reported.
         (
             "begins_with(a, :n) AND b = :x",
             "Incorrect operand type for operator or function; operator or function: begins_with, operand type: N",
@@ -376,7 +376,7 @@ fn in_takes_100_operands_and_an_expression_300_operators() {
         refusal(&chain(151)),
         "The expression contains too many operators; operator count: 301"
     );
-    // Calls and parentheses are no operators.
+    // Function calls and parentheses do not count towards the operator limit.
     accepted(&vec!["(size(a)<b)"; 150].join("AND"));
 }
 

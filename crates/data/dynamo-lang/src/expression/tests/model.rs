@@ -121,7 +121,7 @@ fn model() -> impl Strategy<Value = Model> {
     })
 }
 
-/// Some names are attributes of the item, some are constants, some are neither.
+/// Generates an item and a map of constants. Some of the names that conditions use are in neither.
 fn world() -> impl Strategy<Value = (Item, Item)> {
     let attributes = proptest::collection::btree_map("[pqr]", value(), 0..4);
     let constants = proptest::collection::btree_map("[tu]", value(), 2..3);
@@ -129,7 +129,7 @@ fn world() -> impl Strategy<Value = (Item, Item)> {
 }
 
 proptest! {
-    // Three in four are refused for their constants.
+    // Many cases are needed: validation rejects three in four random conditions for their constants.
     #![proptest_config(ProptestConfig::with_cases(4000))]
 
     #[test]
@@ -147,7 +147,7 @@ proptest! {
             placeholders.insert(format!(":{name}"), value.clone());
         }
         let mut placeholders = Placeholders::new(None, Some(placeholders)).unwrap();
-        // Refused ones have a constant where it cannot stand; the tables of messages are about these.
+        // Skip conditions that are rejected for an invalid constant. The tests of error messages cover those.
         if let Ok(condition) = Condition::parse(ConditionKind::Filter, &text, &mut placeholders) {
             let mut all = attributes.clone();
             all.extend(constants.clone());

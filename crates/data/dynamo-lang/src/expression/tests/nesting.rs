@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// A thread's smallest usual stack is far smaller than what recursion over these texts would need.
+/// Runs `work` on a stack so small that a recursive parser would overflow it.
 fn on_a_small_stack(work: impl FnOnce() + Send) {
     std::thread::scope(|scope| {
         let built = std::thread::Builder::new().stack_size(96 * 1024);

@@ -294,7 +294,7 @@ fn return_values_hold_the_changed_paths_only() {
             Some(item([("m", m([("l", l([s("p")]))]))])),
             Some(item([("m", m([("l", l([s("new")]))]))])),
         ),
-        // Beyond the end there is nothing, neither before nor after.
+        // An index beyond the list's end yields neither an old nor a new value.
         ("SET l[99] = :v", None, None),
         // The result reports the element that shifted into the removed element's position.
         (

@@ -72,7 +72,7 @@ pub(super) struct Live {
 }
 
 impl Live {
-    /// Stands in for a damaged count. No removals bring it to zero, so the file stays.
+    /// Replaces a page file's corrupt count of live entries. It never reaches zero, so the file is never deleted.
     pub(super) const UNKNOWN: Live = Live {
         stored_bytes: 1 << 40,
         plain_bytes: 0,
@@ -94,9 +94,9 @@ impl Live {
 pub(super) struct FileUsage {
     pub(super) file_bytes: u64,
     pub(super) live: Live,
-    /// Damage hides some of its live entries, so it stays until their rows are replaced.
+    /// Whether corruption keeps some of the file's live pages from being moved. The file then stays until they are replaced.
     pub(super) is_stuck: bool,
-    /// Whether the migration has found it to be encrypted.
+    /// Whether the migration has found the file to be encrypted.
     is_known_encrypted: bool,
 }
 

@@ -23,7 +23,7 @@ use crate::store::kept::Kept;
 use crate::store::layers::Layers;
 use crate::store::options::Options;
 
-/// Rows are small, so this is many of them. A start reads as much of the journal again.
+/// The memtable size of the page index. It holds many of the small rows, and bounds the journal that a start replays.
 const MEMTABLE_BYTES: u64 = 16 << 20;
 
 /// Rows that are removed with one batch, at most.
@@ -105,7 +105,7 @@ impl PageStore {
         })
     }
 
-    /// The rows between two batches. The keyspace's own reads see half of a batch, in which a page may have no version.
+    /// A consistent snapshot between two batches. A direct read could see half a batch, in which a page may have no version.
     fn snapshot(&self) -> Snapshot {
         let _between = self.applying.read().unwrap_or_else(PoisonError::into_inner);
         self.db.snapshot()
@@ -221,7 +221,7 @@ impl PageStore {
         rows.map(|row| Ok(PageId(number_at(&row.key()?, 5))))
     }
 
-    /// Notes that the version goes once nobody reads below `by`.
+    /// Records that a page version was superseded at `by`, and can be removed once nobody reads below that LSN.
     pub(in crate::store) fn supersede(
         &self,
         batch: &mut Batch,
@@ -262,7 +262,7 @@ impl PageStore {
             let by = Lsn(number_at(&key, 5));
             let page = PageId(number_at(&key, 13));
             let version = Lsn(number_at(&key, 21));
-            // One that supersedes itself hides what is left of the page.
+            // A version marked as superseding itself is a zero page. It is needed only while it masks older versions.
             let is_seen = match by == version {
                 true => self.is_hiding(number, page, version, &seen)?,
                 false => kept.needs(version, by),
@@ -283,7 +283,7 @@ impl PageStore {
         Ok(removed)
     }
 
-    /// Whether older versions of a page are there, but for some.
+    /// Whether the page has versions older than `version`, other than those in `but`.
     fn is_hiding(
         &self,
         number: u32,
@@ -310,7 +310,7 @@ impl PageStore {
         Ok(content.and_then(|bytes| postcard::from_bytes(bytes).ok()))
     }
 
-    /// Stores where a segment's pages lie from here on; all of it becomes layers.
+    /// Stores a segment's list of layers, and registers each of them as a layer.
     pub(in crate::store) fn put_layers(&self, batch: &mut Batch, number: u32, layers: &Layers) {
         let key = numbered_key(LAYERS, number);
         let content = postcard::to_stdvec(layers).expect("a row of numbers encodes");

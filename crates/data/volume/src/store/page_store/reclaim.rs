@@ -23,7 +23,7 @@ const DENSE_PERCENT: u64 = 90;
 const MOVED_ROWS_MAX: usize = 256;
 
 impl PageStore {
-    /// Does one step, and calls `rest` between its batches. False if there was nothing to do.
+    /// Runs one step of space reclamation, and calls `rest` between its batches. False if there was nothing to do.
     pub(in crate::store) fn reclaim(&self, rest: &mut dyn FnMut()) -> Result<bool, StoreError> {
         let mut migrated_to = self
             .migrated_to
@@ -55,7 +55,7 @@ impl PageStore {
         Ok(true)
     }
 
-    /// Follows the last step: the database's own files may still hold pages of format 1.
+    /// Ends the migration to encryption, by erasing unencrypted pages of format 1 from the index database's files.
     pub(in crate::store) fn erase_old_pages(&self) -> Result<(), StoreError> {
         if self.files().unencrypted(true)?.is_some() {
             return Err(StoreError::Refused(
@@ -147,7 +147,7 @@ impl PageStore {
         Ok(last)
     }
 
-    /// The database frees the pages of format 1 only when it compacts their rows, which small rows seldom bring about.
+    /// Forces a compaction to free the inline pages of format 1. The small rows of later formats seldom trigger one.
     fn drop_old_values(&self) -> Result<(), StoreError> {
         self.rows.rotate_memtable_and_wait()?;
         // The first pass finds the values stale, and the second drops their files.

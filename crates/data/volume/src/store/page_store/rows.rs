@@ -164,7 +164,7 @@ pub(super) fn checksummed_address(key: &[u8], address: Address) -> Vec<u8> {
     [&[ENCRYPTED_FORMAT][..], &checksum(key, &content), &content].concat()
 }
 
-/// The content; none when it is damaged.
+/// Verifies a row's checksum, and returns its content; none if it is corrupt.
 pub(super) fn open_value<'a>(key: &[u8], value: &'a [u8]) -> Result<Option<&'a [u8]>, StoreError> {
     let Some((header, content)) = value.split_at_checked(HEADER_BYTES) else {
         return Ok(None);

@@ -53,7 +53,7 @@ fn the_last_batch_may_be_cut_at_any_byte() {
     let third = [place(&whole, "r0-3") + 4, place(&whole, "r1-3") + 4];
     for cut in from..=third[1] {
         let mut torn = whole[..cut].to_vec();
-        // The rest is not there, or zeros as they were.
+        // A torn write leaves the file either truncated, or ending in its preallocated zeros.
         if cut % 2 == 0 {
             torn.resize(whole.len(), 0);
         }

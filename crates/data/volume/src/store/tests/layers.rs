@@ -106,7 +106,7 @@ fn a_copy_has_the_pages_and_each_goes_its_own_way() {
 fn what_two_share_stays_until_both_are_gone() {
     let mut fixture = Fixture::new();
     forked(&fixture);
-    // Of the shared layer, and of either one's own.
+    // Three layers: the shared one, and one for each segment.
     assert_eq!(layers(&fixture), 3);
     fixture.append(vec![record(1, 5, 1, image("mine")), drop_of(0)]);
     fixture.store().truncate_log().unwrap();
@@ -161,7 +161,7 @@ fn copies_of_copies_read_through_all_layers() {
     let third = ["0 of the third", "1 of the copy"];
     assert_eq!(pages(&fixture, 2), third);
     assert_eq!(pages(&fixture, 1), ["0 One", "1 of the copy"]);
-    // The one in between goes; what is zeros there still hides what the first one has.
+    // Drop the middle clone. Its zero pages must still mask the first segment's pages.
     fixture.append(vec![drop_of(1)]);
     fixture.store().truncate_log().unwrap();
     fold(&fixture, 2);

@@ -36,7 +36,7 @@ enum Step {
         keep_share: u64,
         /// Chooses one more read point below the retained range.
         point_share: Option<u64>,
-        /// Whether those of before are let go.
+        /// Whether the earlier read points are released.
         lets_go: bool,
     },
     Truncate,
@@ -207,7 +207,7 @@ impl World {
                 let found = self.fixture.reopen();
                 for (model, found) in self.models.iter_mut().zip(found) {
                     assert_eq!(found.coalesced_to, Lsn(model.coalesced_to));
-                    // Where readers begin is stored with the next version that goes.
+                    // The oldest readable LSN may fall back at a restart: it is only persisted when a version is removed.
                     assert!(found.oldest <= Lsn(model.oldest));
                     model.oldest = found.oldest.0;
                     model.points.clear();
@@ -261,7 +261,7 @@ impl World {
         self.fixture.append(vec![entry]);
     }
 
-    /// Pages that were not synced are back where they were; records are not lost.
+    /// Simulates a power cut: unsynced pages revert, but no record is lost.
     fn cut_power(&mut self) {
         let after = tempfile::tempdir().unwrap();
         copy_folder(self.fixture.folder.path(), after.path());
@@ -371,7 +371,7 @@ proptest! {
         for copy in 0..COPIES {
             let last = world.models[copy as usize].last();
             world.fixture.coalesce(copy, last, last);
-            // A page of zeros that hid what was read below goes one time later.
+            // Coalesce again: a zero page that masked older versions is removed one pass after them.
             world.fixture.coalesce(copy, last, last);
             let usage = world.fixture.store().usage(&segment(copy)).unwrap();
             let stored: usize = PAGES.iter().map(|page| {

@@ -90,7 +90,7 @@ fn records_that_wait_are_not_carried_round_and_round() {
 #[test]
 fn a_truncation_may_end_at_any_step() {
     let mut stopped = 0;
-    // Each file takes six steps: five is prime to that.
+    // Removing a file takes six steps, so a stride of five interrupts each kind of step.
     for step in (1..=8).chain((9..90).step_by(5)) {
         let mut fixture = Fixture::small();
         begin(&fixture);

@@ -26,7 +26,7 @@ pub(crate) use pages::{bytes, put, starts_with};
 const ZONES: [char; 3] = ['a', 'b', 'c'];
 pub(crate) const PAGES_PER_GROUP: u64 = 4_096;
 const PAGE_BYTES: u32 = 8_192;
-/// Nothing here takes that long.
+/// A timeout that no step of these tests should reach.
 const DEADLINE: Duration = Duration::from_secs(60);
 
 struct Node {
@@ -36,7 +36,7 @@ struct Node {
     running: Option<Running>,
 }
 
-/// A node's own runtime: when it goes, so do its connections and whatever it was about to answer.
+/// A node's own runtime. Dropping it simulates a crash, which ends its connections and pending replies.
 struct Running {
     host: Option<Arc<SegmentHost>>,
     runtime: Option<Runtime>,

@@ -32,7 +32,7 @@ async fn a_port_that_is_taken_is_free_at_another_address() {
     // An endpoint that moves to another port keeps its address.
     let other = given[1].with_port(port - 1);
     assert_eq!(world.relay.reserve(other), Some(other));
-    // And of the range once every address has the port.
+    // Once the port is taken on every address, a port from the range is given instead.
     assert_ne!(world.reserve(port), Some(port));
     let database = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = Endpoint {
@@ -71,7 +71,7 @@ async fn a_port_taken_at_start_is_bound_once_it_is_free() {
         .await;
     until("seen", || !world.relay.endpoints().is_empty()).await;
     assert!(!world.relay.endpoints()[0].listening);
-    // It belongs to the endpoint, bound or not.
+    // The port stays reserved for its endpoint, whether or not it is bound.
     assert_ne!(world.reserve(port), Some(port));
     drop(thief);
     let listens = || world.relay.endpoints().iter().any(|e| e.listening);

@@ -39,7 +39,7 @@ fn append_memberships(folder: &Path, cipher: &Cipher, own: &Voter) -> Result<(),
             .last_entry(group)?
             .map(|bytes| decode(&bytes))
             .transpose()?;
-        // A replica that has received nothing yet must not pass for an empty partition.
+        // Skip a replica with an empty log: as the only voter, it would serve an empty partition.
         let Some(last) = last.map(|entry| entry.log_id).max(purged) else {
             continue;
         };

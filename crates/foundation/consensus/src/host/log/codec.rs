@@ -24,7 +24,7 @@ pub(crate) fn entry_key(group: GroupId, index: u64) -> [u8; 16] {
     key
 }
 
-/// The key of something else about a group.
+/// The key of one of a group's metadata rows.
 pub(crate) fn meta_key(group: GroupId, kind: Kind) -> [u8; 9] {
     let mut key = [0; 9];
     key[..8].copy_from_slice(&group.0.to_be_bytes());
@@ -32,7 +32,7 @@ pub(crate) fn meta_key(group: GroupId, kind: Kind) -> [u8; 9] {
     key
 }
 
-/// A value to be stored or sent.
+/// Serializes a value for the log or the network.
 pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     postcard::to_extend(value, vec![FORMAT]).expect("Raft's types are plain data")
 }
@@ -46,7 +46,7 @@ pub(crate) enum DecodeError {
     Damaged(#[from] postcard::Error),
 }
 
-/// A value that was stored.
+/// Deserializes a stored value.
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     match bytes.split_first() {
         Some((&FORMAT, rest)) => Ok(postcard::from_bytes(rest)?),

@@ -81,7 +81,7 @@ impl Batch {
     }
 }
 
-/// The key behind all of a group's.
+/// The exclusive upper bound of a group's keys.
 fn end_of(group: GroupId) -> Vec<u8> {
     match group.0.checked_add(1) {
         Some(next) => next.to_be_bytes().to_vec(),

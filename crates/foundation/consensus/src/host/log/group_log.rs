@@ -101,7 +101,7 @@ impl GroupLog {
         self.state.lock().expect("no holder panics")
     }
 
-    /// The promises and the lease.
+    /// Locks this replica's read lease and its promises not to vote.
     pub(crate) fn guard(&self) -> MutexGuard<'_, Guard> {
         self.guard.lock().expect("no holder panics")
     }
@@ -111,7 +111,7 @@ impl GroupLog {
         self.state().vote.unwrap_or_default()
     }
 
-    /// Whether the last vote may still be on its way through the disks. Another election would void it.
+    /// Whether voters may still be persisting the last election's votes. A new election would cancel it.
     pub(crate) fn is_vote_settling(&self, now: BootTime) -> bool {
         now < self.state().vote_settles_at
     }
@@ -154,7 +154,7 @@ impl GroupLog {
         state.vote.is_none() && state.last.is_none()
     }
 
-    /// Whether the log holds the entry, or began behind it.
+    /// Whether the log contains this entry, or has been purged past it.
     pub(crate) fn reaches(&self, entry: Option<LogId>) -> Result<bool, StorageError> {
         let Some(entry) = entry else {
             return Ok(true);
@@ -170,8 +170,8 @@ impl GroupLog {
         Ok(found.first().is_some_and(|found| found.log_id == entry))
     }
 
-    /// Gives up all entries: the machine's state at `entry`, which is durable, stands for what was agreed on up to there,
-    /// and what else is here is older, or was never agreed on. Nothing may use the log yet.
+    /// Discards all entries, and restarts the log after `entry`, which the state machine's durable state covers. Other entries
+    /// are older or were never committed. The log must not be in use yet.
     pub(crate) fn begin_behind(&self, entry: Option<LogId>) -> io::Result<()> {
         let Some(entry) = entry else {
             return Ok(());
@@ -199,7 +199,7 @@ impl GroupLog {
         self.state().purged
     }
 
-    /// Whether the log has neither entries nor a beginning behind some.
+    /// Whether the log has no entries, and has never purged any.
     pub(crate) fn is_empty(&self) -> bool {
         self.state().last.is_none()
     }
@@ -211,13 +211,13 @@ impl GroupLog {
 
     /// Notes that the machine's state up to here is durable: the log below may go.
     pub(crate) fn note_flushed(&self, meta: &SnapshotMeta) -> io::Result<()> {
-        // One at a time: a flush may end after a snapshot that was loaded meanwhile, and is older then.
+        // Compare under the lock: a flush may finish after a newer snapshot was installed, and must not lower the position.
         let _one = self.state();
         let known = self.flushed.borrow().as_ref().map(|m| m.last_log_id);
         if known >= Some(meta.last_log_id) {
             return Ok(());
         }
-        // Queued before anybody is told: a purge that waits for it is written after it.
+        // Queue the write before notifying waiters, so that a purge that depends on it reaches the disk after it.
         self.shared
             .write(self.group, Write::Meta(Kind::Flushed, encode(meta)))?;
         self.flushed.send_replace(Some(meta.clone()));
@@ -262,7 +262,7 @@ impl GroupLog {
         Ok(entries)
     }
 
-    /// Entries from `start` to before `end`: all of them, or as many as `bytes_max` lets through, but one.
+    /// Reads the entries in `start..end`, up to `bytes_max` in total. Returns at least one, even if it exceeds that limit.
     async fn read(
         &self,
         start: u64,
@@ -271,7 +271,7 @@ impl GroupLog {
     ) -> Result<Vec<Entry>, StorageError> {
         let (start, end, cached_from) = {
             let state = self.state();
-            // The writer may not have removed yet what is purged or truncated.
+            // Clamp to the log's bounds: purged or truncated entries may still be on disk.
             let start = start.max(state.purged.map_or(0, |id| id.index + 1));
             let end = end.min(state.last.map_or(0, |id| id.index + 1));
             let cached_from = state.cache.first().unwrap_or(u64::MAX);
@@ -284,12 +284,12 @@ impl GroupLog {
         let disk_end = end.min(cached_from);
         let read = move || log.read_disk(start, disk_end, bytes_max);
         let mut entries = blocking::run(read).await.map_err(|e| unreadable(&e))??;
-        // Below the log's first entry the disk has none.
+        // The disk read is empty if the range lies below the log's first entry.
         let next = entries.last().map_or(disk_end, |e| e.log_id.index + 1);
         if next == disk_end && disk_end < end {
             let used = entries.iter().map(size).sum();
             let space = bytes_max.saturating_sub(used);
-            // The cache may have moved on meanwhile; a short answer is asked again.
+            // The cache may have evicted entries meanwhile. A short result is fine, because the rest is requested again.
             let state = self.state();
             if space > 0 && state.cache.first().is_some_and(|first| first <= disk_end) {
                 entries.extend(bounded(state.cache.range(disk_end, end), space));

@@ -27,9 +27,9 @@ pub(crate) enum Write {
     Append(u64, Vec<Entry>, Option<LogFlushed<Types>>),
     /// A metadata row of the group.
     Meta(Kind, Vec<u8>),
-    /// Entries from one index to another, both included, are gone.
+    /// Deletes the entries in an inclusive range of indexes.
     Remove(u64, u64),
-    /// The group is gone.
+    /// Deletes all of the group's rows.
     Forget,
     /// Writes nothing, and notifies the sender once all earlier writes are durable.
     Barrier(oneshot::Sender<()>),
@@ -238,7 +238,7 @@ impl Writer {
         }
     }
 
-    /// Takes what waits into one batch; whether a message was the last one.
+    /// Collects the queued writes into one batch. True if the writer was told to stop.
     fn gather(&self, first: Message, waiting: &Receiver<Message>) -> (Batch, Answers, bool) {
         let mut batch = self.disk.batch();
         let mut answers = Answers::default();
@@ -252,7 +252,7 @@ impl Writer {
         (batch, answers, stop)
     }
 
-    /// Adds a message to the batch; whether it was the last one.
+    /// Adds a queued write to the batch. True if the message tells the writer to stop.
     fn take(&self, message: Message, batch: &mut Batch, answers: &mut Answers) -> bool {
         let Message::Write(group, write) = message else {
             return true;

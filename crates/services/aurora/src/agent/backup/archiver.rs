@@ -56,7 +56,7 @@ struct Archiver<'a> {
     bound: Option<(Lsn, UnixMillis)>,
     /// Pairs like `bound`, up to whose LSN the log has been read.
     claims: VecDeque<(Lsn, UnixMillis)>,
-    /// All that was acknowledged before this is archived.
+    /// Every write acknowledged before this time is archived.
     until: UnixMillis,
     /// When the catalog was last updated.
     told: Instant,
@@ -200,7 +200,7 @@ impl<'a> Archiver<'a> {
         Ok(())
     }
 
-    /// Reads the log up to what is complete.
+    /// Reads more of the volume's log, up to its durable LSN.
     async fn read_on(&mut self) -> Result<(), TransferError> {
         let volume = VolumeId(self.resource_id.to_owned());
         if let Some(layout) = layout_of(self.host.base.catalog.view(), &volume)?
@@ -218,7 +218,7 @@ impl<'a> Archiver<'a> {
                 return Ok(());
             }
         };
-        // Either LSN bounds the writes that were acknowledged before the first timestamp.
+        // Both LSNs cover all writes acknowledged before the earlier timestamp, so keep the lower one.
         self.bound = match (self.bound, complete.bound) {
             (Some((bound, at)), Some(newer)) => Some((bound.min(newer), at)),
             (bound, newer) => bound.or(newer.map(|newer| (newer, asked_at))),

@@ -43,7 +43,7 @@ pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
                     let host = host.clone();
                     match running.get_mut(&key) {
                         Some(task) => {
-                            // It has ended and the catalog does not say so, as after a panic.
+                            // The archiving task has ended without recording that in the catalog, as after a panic.
                             if task.try_join_next().is_some() {
                                 task.spawn(end(host, resource_id, number, ENDED));
                             }

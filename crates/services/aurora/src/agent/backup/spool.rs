@@ -42,7 +42,7 @@ pub(super) struct Spool {
     place: PathBuf,
     /// The next file's header.
     header: RedoHeader,
-    /// Its folder, counted from 0.
+    /// The index of the next file's folder, from 0.
     folder: u32,
     open: Option<Open>,
     pub(super) waiting: VecDeque<Waiting>,
@@ -100,7 +100,7 @@ impl Spool {
         Ok(())
     }
 
-    /// Ends the open file when it is that old. Blocks.
+    /// Closes the open file if it is older than `than`. Blocks.
     pub(super) fn end_when_older(&mut self, than: Duration) -> Result<(), TransferError> {
         match &self.open {
             Some(open) if open.since.elapsed() >= than => self.end_file(),

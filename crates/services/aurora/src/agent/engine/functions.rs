@@ -1,7 +1,7 @@
 //! The SQL functions that Aurora adds to PostgreSQL, as far as they mean something here.
 //!
-//! They lie in `pg_catalog`, where Aurora's are. There dumps find nothing but privileges, so these have none of their own.
-//! Owner: the administrator, who is superuser.
+//! The functions are in `pg_catalog`, as in Aurora. Dumps include only the privileges of that schema, so the functions have no
+//! explicit grants. Their owner is the administrator, who is superuser.
 
 /// SQL that installs the functions in each database of a cluster. Idempotent.
 ///

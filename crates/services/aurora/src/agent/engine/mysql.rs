@@ -36,13 +36,13 @@ use crate::agent::assignment::Assignment;
 use crate::agent::lags::Lags;
 use crate::agent::member::Member;
 
-/// A promotion that needs longer for the relay log goes on in the next step.
+/// The timeout for applying the relay log in a promotion. A promotion that needs longer continues in the next step.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// MySQL's files are made for one value of this parameter, and it starts with no other.
 const LOWER_CASE: &str = "lower_case_table_names";
-/// The value where none was asked for.
+/// The default of `lower_case_table_names`: names are stored as written.
 const AS_WRITTEN: &str = "0";
-/// The file on the volume that has the value with which its database was made.
+/// The file on the volume that records the `lower_case_table_names` with which the database was initialized.
 const MADE_WITH: &str = "quorate.lower-case";
 
 /// A running server and its replication state.
@@ -55,9 +55,9 @@ pub(in crate::agent) struct ClusterMysql {
 
 #[derive(Default)]
 struct Followed {
-    /// The writer that it was configured to replicate from.
+    /// The writer that this server was configured to replicate from.
     source: Option<SocketAddr>,
-    /// When it was last seen to have applied all that it had received.
+    /// When this server was last seen to have applied all that it had received.
     caught_up: Option<Instant>,
 }
 
@@ -66,7 +66,7 @@ pub(super) struct Mysql;
 #[async_trait]
 impl ClusterEngine for Mysql {
     fn shares_files(&self) -> bool {
-        // Applying the binary log gives the same rows in other pages.
+        // Readers cannot share the writer's files: applying the binlog puts the same rows into different pages.
         false
     }
 
@@ -333,7 +333,7 @@ impl Member {
         Ok(MysqlRole::Writer {
             // A page that the volume writes atomically cannot be torn, and needs no doublewrite buffer.
             doublewrite: self.layout(assignment)?.page_bytes != Program::Mariadb.page_bytes(),
-            // A volume has one log.
+            // Writes become durable in order, because a volume has one log.
             in_order: true,
             replicates,
             pair: Pair::Apart,
@@ -357,7 +357,7 @@ fn with_table_names(
 ) -> Result<BTreeMap<String, String>, EngineError> {
     let made_with = match std::fs::read_to_string(data.join(MADE_WITH)) {
         Ok(made_with) => made_with,
-        // MariaDB takes either.
+        // MariaDB starts with either setting for the case of table names.
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(parameters),
         Err(e) => return Err(EngineError::io("read the case setting of table names")(e)),
     };

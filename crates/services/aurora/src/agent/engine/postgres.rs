@@ -31,9 +31,10 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a reader may take to reach a newer view. A query may hold up its replay for 30 s.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(120);
-/// A reader that needs longer for the rest of the log is slower than a recovery.
+/// The timeout for a reader's promotion. Beyond it, a restart with crash recovery is faster.
 const PROMOTION_TIMEOUT: Duration = Duration::from_secs(30);
-/// A promotion copies the last WAL segment while clients wait. With the usual 16 MiB that is half of a failover.
+/// The WAL segment size. A promotion copies the last WAL segment while clients wait. With the usual 16 MiB that is half of a
+/// failover.
 const SEGMENT_BYTES: u64 = 4 << 20;
 
 /// Settings that apply unless a parameter group says otherwise. WAL segments are sparse and never recycled: the volume keeps what
@@ -70,7 +71,8 @@ impl ClusterEngine for Postgres {
 
     async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
         let mut tools = member.postgres_tools(assignment)?;
-        // A node of an earlier release could not bring such a database to another major version.
+        // Use small WAL segments only from format 2 on: a node of an earlier release could not upgrade such a database's major
+        // version.
         if member.layout(assignment)?.format >= FORMAT_2 {
             tools = tools.with_segment_bytes(SEGMENT_BYTES);
         }
@@ -311,7 +313,7 @@ impl Member {
             in_each_database: AURORA_FUNCTIONS,
         };
         bootstrap(server, &want).await?;
-        // Whatever is in force from here on was written by this epoch's writer, and has to survive it.
+        // Checkpoint, so that the bootstrap's changes survive this writer.
         Ok(server.checkpoint().await?)
     }
 
@@ -364,7 +366,8 @@ impl Member {
         place: &MemberPaths,
     ) -> Result<PostgresConfig, StepError> {
         let mut parameters = assignment.later_parameters(&self.host, wanted)?;
-        // The earlier version's server has the memory. Users' jobs wait until this one serves.
+        // Use the default buffer size, because the old version's server still holds the memory. Users' jobs wait until the new
+        // server serves.
         parameters.settings.remove("shared_buffers");
         let jobs = (String::from("cron.launch_active_jobs"), String::from("off"));
         parameters.settings.extend([jobs]);
@@ -388,7 +391,7 @@ impl Member {
                 .entry(name.to_owned())
                 .or_insert_with(|| value.to_owned());
         }
-        // For functions that drivers call (`functions.rs`).
+        // These settings feed the Aurora SQL functions that drivers call (`functions.rs`).
         let told = [
             ("aurora.instance", assignment.name().to_owned()),
             ("aurora.members", assignment.members_told()),

@@ -26,13 +26,13 @@ use crate::decide::checkpoint::Backlog;
 /// The running engine of a member.
 pub(in crate::agent) struct Engine {
     pub(in crate::agent) server: Server,
-    /// The role that it was started in.
+    /// The role that the engine was started in.
     pub(in crate::agent) part: Part,
-    /// Whether it was demoted while it ran, and must restart before it follows.
+    /// Whether the engine was demoted while it ran, and must restart before it follows.
     pub(in crate::agent) is_demoted: bool,
-    /// Digest of the parameters that it was last given.
+    /// Digest of the parameters that the engine was last given.
     pub(in crate::agent) digest: String,
-    /// The list of its cluster's members that it was last given.
+    /// The list of cluster members that the engine was last given.
     pub(in crate::agent) members: String,
     pub(in crate::agent) version: TakenVersion,
     /// The task that has a writer write checkpoints.
@@ -52,10 +52,10 @@ pub(in crate::agent) struct Server {
     pub(in crate::agent) replaceable: Option<Arc<dyn ReplaceableServer>>,
 }
 
-/// A running reader that needs a successor to get a newer view.
+/// A running reader that must be replaced by a second server to get a newer view of the volume.
 #[async_trait]
 pub(in crate::agent) trait ReplaceableServer: Send + Sync {
-    /// How far it has applied the writer's log.
+    /// How far the reader has applied the writer's log.
     async fn applied(&self) -> Result<String, EngineError>;
     /// Whether the reader reaches the position `applied` before the timeout.
     async fn reaches(&self, applied: &str, within: Duration) -> Result<bool, EngineError>;
@@ -153,7 +153,7 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
         assignment: &Assignment,
     ) -> Result<bool, StepError>;
 
-    /// The work of resizing its cache; none if the engine cannot do that while it runs.
+    /// A future that resizes the server's buffer cache; none if the engine cannot do that while it runs.
     fn resize_cache(&self, bytes: u64) -> Option<Boxed<'static, Result<(), EngineError>>>;
 
     /// Whether a user is connected.
@@ -217,11 +217,11 @@ pub(in crate::agent) enum Part {
 
 /// A reader's replication status.
 pub(in crate::agent) struct Following {
-    /// Whether it is streaming the writer's log.
+    /// Whether the reader is streaming the writer's log.
     pub(in crate::agent) streams: bool,
     /// Whether replay is paused.
     pub(in crate::agent) paused: bool,
-    /// How far it is behind, in milliseconds; none when that is unknown.
+    /// The replica lag in milliseconds, if known.
     pub(in crate::agent) lag_ms: Option<u64>,
     /// Why replication is not running.
     pub(in crate::agent) trouble: Option<String>,
@@ -232,7 +232,7 @@ impl Server {
         self.sql.process()
     }
 
-    /// Ends it; false when it has not ended `within`.
+    /// Stops the engine. Returns false if it has not exited after `within`.
     pub(in crate::agent) async fn stop(&self, how: Stop, within: Duration) -> bool {
         let mode = match how {
             Stop::InOrder => StopMode::Fast,

@@ -78,7 +78,7 @@ pub(super) struct Applying {
     to: Until,
     /// The base snapshot's LSN.
     base: Lsn,
-    /// Up to where files were read.
+    /// The LSN up to which log files were read.
     read: Option<Lsn>,
     /// Where the log ends.
     end: Lsn,

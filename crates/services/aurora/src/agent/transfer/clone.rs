@@ -22,7 +22,7 @@ use crate::decide::fork::{ForkOf, fork, may_share, unfork};
 
 /// How long the nodes may take to fork a write quorum of each group.
 const FORKED_WITHIN: Duration = Duration::from_secs(60);
-/// Attempts that fork; further ones copy.
+/// The most attempts that try a copy-on-write fork. Later attempts make a full copy.
 const FORKS_MAX: u32 = 2;
 /// How long to wait for the remaining segments after the quorum. A node that is down repairs its segments from peers later.
 const OTHERS_WITHIN: Duration = Duration::from_secs(5);
@@ -156,7 +156,7 @@ impl Filling<'_> {
         }
     }
 
-    /// The cluster that is restored, while the attempt is this run's.
+    /// Reads the cluster that is being restored. Fails if this attempt has been superseded.
     async fn own_cluster(&self) -> Result<quorate_control::Stored<Cluster>, TransferError> {
         let stored = self.host.read_cluster(&self.volume.0).await?;
         let is_own = |cluster: &Cluster| {

@@ -165,7 +165,7 @@ impl Filling<'_> {
     }
 }
 
-/// Copies some pages; whether these were the last.
+/// Copies a batch of pages, and returns whether it was the last.
 fn put_some(
     mut source: PageSource,
     mut sink: PageSink,

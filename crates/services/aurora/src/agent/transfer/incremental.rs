@@ -20,10 +20,10 @@ use crate::agent::transfer::manifest::{Manifest, ManifestPart};
 use crate::agent::transfer::rebuild::blocking;
 
 const VERSION: u32 = 1;
-/// Each incremental snapshot adds a file, however little has changed.
+/// The most incremental snapshots after a full one. Each adds a file, however little has changed.
 const INCREMENTS_MAX: u32 = 64;
 
-/// An object beside a snapshot's manifest. Only the next snapshot reads it, and is a full one without it.
+/// Metadata for incremental snapshots, stored beside a manifest. If it is missing, the next snapshot is a full one.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Listing {
     version: u32,
@@ -81,7 +81,7 @@ impl Plan {
     }
 }
 
-/// A restore also reads the pages that later files replace. That may cost it half as much again.
+/// Whether an incremental snapshot pays off. A restore also reads superseded pages, which may add at most 50%.
 fn is_worth_it(stored_pages: u64, live_pages: u64) -> bool {
     stored_pages <= live_pages + live_pages / 2
 }

@@ -45,7 +45,7 @@ impl PageTarget for PageSink {
 /// A snapshot whose list of objects has been read.
 pub(in crate::agent) struct Rebuild<'a> {
     archive: &'a Archive,
-    /// Holds the object that is being read.
+    /// The folder for the archive object that is being read.
     place: &'a Path,
     manifest: Manifest,
 }

@@ -26,14 +26,14 @@ use crate::agent::transfer::progress::Subject;
 
 /// The size at which a page file is closed and the next one begins.
 const PART_BYTES: u64 = 64 << 20;
-/// Files that wait to be stored.
+/// The most page files queued for upload.
 const PARTS_WAITING_MAX: usize = 1;
 
 /// A file that is to be stored.
 struct LocalPart {
     file: ScratchFile,
     pages: u64,
-    /// Pages that have been read when it was full.
+    /// The total number of pages read when this file was closed.
     pages_read: u64,
 }
 

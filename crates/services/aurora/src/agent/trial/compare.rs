@@ -27,7 +27,7 @@ const POLL_EVERY: Duration = Duration::from_millis(250);
 pub(super) struct Assignment {
     pub(super) volume: VolumeId,
     pub(super) trial: ClusterTrial,
-    /// The page after the previous trial's share.
+    /// The first page after the range that the previous trial compared.
     pub(super) next_page: PageId,
 }
 
@@ -89,7 +89,8 @@ async fn compare(
     }))
 }
 
-/// Takes the checksums of this trial's share. The view ends with the call, so segments keep old pages no longer than needed.
+/// Takes the checksums of this trial's range of pages. The view ends with the call, so segments keep old pages no longer than
+/// needed.
 async fn sample(host: &Arc<AuroraHost>, assignment: &Assignment) -> Result<Sample, TransferError> {
     let (view, _following) = host.open_view(&assignment.volume, None).await?;
     let lsn = view.at();

@@ -206,7 +206,7 @@ async fn automated_backups_go_when_their_cluster_is_gone() {
     assert_eq!(backup.record.going.len(), 2);
     let bases = region.bases();
     assert_eq!(bases[0].record.status, SnapshotStatus::Deleting);
-    // The archive's upkeep does this.
+    // Remove the base snapshot, as the archive's garbage collection would.
     let txn = Txn::new().remove(&bases[0]);
     region.catalog.commit(txn).await.unwrap();
     region.change_backup(|backup| backup.going.clear()).await;
@@ -261,7 +261,7 @@ async fn a_failed_trial_is_followed_by_a_base_even_if_nothing_was_written() {
         let failed = TrialOutcome::Failed("damaged".into());
         let end = apply_outcome(backup, &trial, &failed, UnixMillis::now());
         *backup = end.unwrap().backup;
-        // The archiver does this next.
+        // Begin a log chain, as the archiver would next.
         backup.chains.push(chain(0));
     };
     region.change_backup(fail).await;

@@ -174,7 +174,7 @@ async fn with_three_segments_readers_serve_and_nobody_is_promoted_before_the_fou
     assert_eq!(targets(&region, "rds-cluster-ro:c"), [address(2)]);
     assert_eq!(targets(&region, "rds:m2"), [address(2)]);
 
-    // Its node was away, too: it reads again without anybody to follow.
+    // The reader's node was down too: the reader serves again without a writer to follow.
     region.lose("b-1", 0);
     region.decide().await;
     assert_eq!(targets(&region, "rds-cluster-ro:c"), []);

@@ -21,7 +21,7 @@ pub(crate) enum Json<'a> {
     Null,
     /// `true` or `false`.
     Bool(bool),
-    /// A number without a fraction that fits.
+    /// A number without a fraction that fits in 64 bits.
     Integer(i64),
     /// Any other number.
     Decimal(f64),

@@ -46,7 +46,7 @@ pub(crate) fn check_table_name_at(
         return;
     }
     violations.name(at, text);
-    // The model lets an ARN stand here, too: the lengths of a name are no constraint of its own.
+    // AWS's model also allows an ARN here, so a name's length limits are checked apart from the model's constraints.
     let constraint = match text.chars().count() {
         ..NAME_LENGTH_MIN => "greater than or equal to 3",
         NAME_LENGTH_MIN..=NAME_LENGTH_MAX => return,

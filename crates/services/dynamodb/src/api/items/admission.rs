@@ -236,7 +236,7 @@ pub(crate) async fn all(
     Err(cancelled_because(reasons))
 }
 
-/// Whether an error is one of this module's.
+/// Whether an error is a throttling error.
 pub(crate) fn is_throttled(e: &ApiError) -> bool {
     matches!(
         e.code,

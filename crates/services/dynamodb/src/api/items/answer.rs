@@ -20,7 +20,7 @@ pub(crate) fn item_value(item: &Item) -> Value {
     serde_json::to_value(ItemRef(item)).expect("items are plain data with string keys")
 }
 
-/// A write that the partition refused.
+/// The API error for a write that the partition refused.
 pub(crate) fn refused_write(e: NotWritten, show_old: bool) -> ApiError {
     match e {
         NotWritten::ConditionFailed { old } => {
@@ -74,7 +74,7 @@ pub(crate) fn collection_metrics(hash_key: &Item, bytes: u64) -> Value {
 }
 
 fn float(whole: u64) -> f64 {
-    // Collections end at ten gigabytes.
+    // The cast is exact: an item collection has at most ten gigabytes.
     #[allow(clippy::cast_precision_loss)]
     let float = whole as f64;
     float

@@ -7,7 +7,7 @@ use crate::routing::{Position, TableRoute};
 
 /// Bytes of the items of one answer.
 const ANSWER_BYTES_MAX: u64 = 16 * 1024 * 1024;
-/// Bytes of the items of one partition in it.
+/// The most bytes of one partition's items in a response.
 const PARTITION_BYTES_MAX: u64 = 1024 * 1024;
 
 /// The space left in a response.
@@ -45,8 +45,8 @@ impl ResponseBudget {
     }
 }
 
-/// A table on demand begins with four partitions at AWS and with one here. Its answers are as large as at AWS when each
-/// quarter of its positions counts by itself.
+/// The part of the hash space whose response size limit a position counts against. A table on demand begins with four partitions
+/// at AWS and with one here. Its answers are as large as at AWS when each quarter of its positions counts by itself.
 fn share(billing: Billing, position: u64) -> u64 {
     match billing {
         Billing::PayPerRequest => position >> 62,

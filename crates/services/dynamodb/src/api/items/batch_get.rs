@@ -22,7 +22,7 @@ use crate::messages::{Answer, Freshness, Op};
 use crate::model::IndexNumber;
 use crate::routing::{Position, RouteError, TableRoute};
 
-/// Keys of one request.
+/// The most keys in one request.
 const KEYS_MAX: usize = 100;
 
 /// One table's part, checked.

@@ -18,7 +18,7 @@ use crate::api::items::{admission, checks, target};
 use crate::messages::{Answer, NotWritten, Op};
 use crate::routing::{Position, RouteError};
 
-/// Writes of one request.
+/// The most writes in one request.
 const WRITES_MAX: usize = 25;
 
 /// One write, checked.

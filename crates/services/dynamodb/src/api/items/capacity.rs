@@ -74,7 +74,7 @@ impl Units {
     }
 
     fn json(self) -> Value {
-        // Far below 2^52.
+        // The cast is exact: the value is far below 2^52.
         #[allow(clippy::cast_precision_loss)]
         let units = self.halves as f64 / 2.0;
         json!(units)

@@ -37,7 +37,7 @@ fn word(violations: &mut Violations, member: &str, value: Option<&String>, set: 
     }
 }
 
-/// The model's constraints on `GetItem`.
+/// Validates a `GetItem` request against AWS's API model.
 pub(crate) fn get(input: &GetInput) -> Result<(), ApiError> {
     let mut violations = Violations::newer();
     check_table_name(&mut violations, input.table_name.as_deref());
@@ -64,7 +64,7 @@ fn attributes_to_get(violations: &mut Violations, attributes: Option<&[String]>,
     }
 }
 
-/// The model's constraints on `PutItem`, `DeleteItem` and `UpdateItem`.
+/// Validates a `PutItem`, `DeleteItem` or `UpdateItem` request against AWS's API model.
 pub(crate) fn write(input: &WriteInput, puts: bool) -> Result<(), ApiError> {
     let mut violations = Violations::newer();
     check_table_name(&mut violations, input.table_name.as_deref());
@@ -101,7 +101,7 @@ pub(crate) fn write(input: &WriteInput, puts: bool) -> Result<(), ApiError> {
     violations.finish()
 }
 
-/// The model's constraints on `Query` and `Scan`.
+/// Validates a `Query` or `Scan` request against AWS's API model.
 pub(crate) fn search(input: &SearchInput) -> Result<(), ApiError> {
     let mut violations = Violations::newer();
     check_table_name(&mut violations, input.table_name.as_deref());
@@ -142,7 +142,7 @@ pub(crate) fn search(input: &SearchInput) -> Result<(), ApiError> {
     violations.finish()
 }
 
-/// The model's constraints on `BatchGetItem`.
+/// Validates a `BatchGetItem` request against AWS's API model.
 pub(crate) fn batch_get(input: &BatchGetInput) -> Result<(), ApiError> {
     let mut violations = Violations::newer();
     word(
@@ -167,7 +167,7 @@ pub(crate) fn batch_get(input: &BatchGetInput) -> Result<(), ApiError> {
     violations.finish()
 }
 
-/// The model's constraints on `BatchWriteItem`.
+/// Validates a `BatchWriteItem` request against AWS's API model.
 pub(crate) fn batch_write(input: &BatchWriteInput) -> Result<(), ApiError> {
     let mut violations = Violations::newer();
     word(
@@ -205,7 +205,7 @@ pub(crate) fn batch_write(input: &BatchWriteInput) -> Result<(), ApiError> {
     violations.finish()
 }
 
-/// The model's constraints on `TransactWriteItems`.
+/// Validates a `TransactWriteItems` request against AWS's API model.
 pub(crate) fn transact_write(input: &TransactWriteInput) -> Result<(), ApiError> {
     let mut violations = Violations::new();
     for (member, value, set) in [
@@ -260,7 +260,7 @@ pub(crate) fn transact_write(input: &TransactWriteInput) -> Result<(), ApiError>
     violations.finish()
 }
 
-/// The model's constraints on `TransactGetItems`.
+/// Validates a `TransactGetItems` request against AWS's API model.
 pub(crate) fn transact_get(input: &TransactGetInput) -> Result<(), ApiError> {
     let mut violations = Violations::new();
     let report = input.return_consumed_capacity.as_ref();

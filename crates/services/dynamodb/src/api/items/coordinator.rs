@@ -120,7 +120,7 @@ async fn attempt(context: &Context<'_>, actions: &[Action]) -> Result<Tried, Api
     decide(context, begun, actions, parts, answers).await
 }
 
-/// A transaction, when it began, and the lowest stamp that all its partitions allow.
+/// A transaction's id, its start time, and the lowest commit timestamp that all its partitions allow.
 #[derive(Debug, Clone, Copy)]
 struct Begun {
     txn: TxnId,
@@ -154,7 +154,7 @@ async fn decide(
             finish_all(calls, txn, &parts, Decision::Abort).await;
             return Ok(Tried::Again(String::from("the transaction was abandoned")));
         }
-        // It may be decided: the partitions will find out.
+        // The decision may have been recorded despite the error. The partitions will look it up in the ledger.
         Err(e) => return Err(ApiError::internal(e.to_string())),
     }
     let finished = finish_all(calls, txn, &parts, commit).await;
@@ -168,7 +168,7 @@ async fn decide(
                 write: Box::new(ledger::forget(txn)),
                 images: false,
             };
-            // A decision that stays costs a row and nothing else.
+            // Removing the decision is best effort: a leftover one only costs a row of the ledger.
             if let Err(e) = calls.write(&ledger::position(&id).into(), op).await {
                 tracing::debug!(error = %e, "a completed decision could not be removed from the ledger");
             }

@@ -142,7 +142,7 @@ impl<'a> Source<'a> {
         Ok(())
     }
 
-    /// The types and contents of a key condition's values.
+    /// Validates the types and contents of a key condition's values.
     pub(crate) fn check_condition(&self, condition: &KeyCondition) -> Result<(), ApiError> {
         let single = condition.hash.iter().chain(&condition.range_equals);
         for (name, value) in single {

@@ -90,7 +90,7 @@ pub(crate) async fn transact_get_items(
             None => item.clone(),
         });
         Response {
-            // Unlike GetItem, which answers with an empty item when the projection selects nothing.
+            // Omit an item whose projection is empty. GetItem, in contrast, returns an empty item.
             item: item.filter(|item| !item.is_empty()).map(WireItem),
         }
     });
@@ -100,7 +100,7 @@ pub(crate) async fn transact_get_items(
     }))
 }
 
-/// No item is asked for twice.
+/// Checks that no item is requested twice.
 pub(crate) fn check_distinct(wanted: &[Wanted]) -> Result<(), ApiError> {
     for (at, one) in wanted.iter().enumerate() {
         let same =

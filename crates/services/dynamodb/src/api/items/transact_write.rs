@@ -31,7 +31,7 @@ use crate::messages::Freshness;
 use crate::model::{IdCounter, TableRecord, TableStatus};
 use crate::routing::TableRoute;
 
-/// Actions of one request.
+/// The most actions in one request.
 pub(crate) const ACTIONS_MAX: usize = 100;
 /// Bytes of all items of one request.
 pub(crate) const REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -294,7 +294,7 @@ fn plan(
                 planned.push(one);
                 reasons.push(None);
             }
-            // AWS names the first one only.
+            // AWS reports only the first invalid action.
             Err(e) => reasons.push(Some(e).filter(|_| reasons.len() == planned.len())),
         }
     }
@@ -390,7 +390,7 @@ fn answer(planned: &[Planned], executed: &Executed, report: Report, sized: bool)
     })
 }
 
-/// Has the ledger made, at the region's first transaction.
+/// Creates the internal table of transaction decisions, at the region's first transaction.
 async fn ensure_ledger(context: &Context<'_>) -> Result<(), ApiError> {
     let deadline = Instant::now() + LEDGER_WAIT;
     loop {

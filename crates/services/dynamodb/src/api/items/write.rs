@@ -216,7 +216,7 @@ pub(crate) fn check_against(
             for (name, index) in record.index_schemas() {
                 index.check_indexed(name, item)?;
             }
-            // Here and not only where it is written: a batch is refused as a whole, before any of it is written.
+            // Check the size here as well as in the partition: a batch is refused as a whole, before any of it is written.
             check_item_size(item)?;
         }
         WriteOp::Update { key, update, .. } => {

@@ -48,7 +48,7 @@ enum Ready {
 }
 
 impl Ready {
-    /// The item that it is about, and its table.
+    /// The table and the key of the statement's item.
     fn item(&self) -> Option<(&str, &Item)> {
         match self {
             Ready::Read { select, call, .. } => match &call.op {
@@ -192,7 +192,7 @@ async fn prepare(
     }
 }
 
-/// The table of a statement; the answer of one that is not there names it.
+/// Looks up a statement's table. The error for a missing table includes its name.
 fn named_table(context: &Context<'_>, name: &str) -> Result<Arc<TableRoute>, ApiError> {
     table(context, name).map_err(|e| e.with("TableName", json!(name)))
 }

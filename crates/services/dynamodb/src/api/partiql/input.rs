@@ -84,7 +84,7 @@ pub(super) fn shows_old(on_failure: Option<&str>) -> bool {
 }
 
 impl ExecuteInput {
-    /// The model's constraints.
+    /// Validates the request against AWS's API model.
     pub(super) fn check(&self) -> Result<(), ApiError> {
         let mut violations = Violations::new();
         let at = Place::of("Statement");
@@ -107,7 +107,7 @@ impl ExecuteInput {
 }
 
 impl BatchInput {
-    /// The model's constraints.
+    /// Validates the request against AWS's API model.
     pub(super) fn check(&self) -> Result<(), ApiError> {
         let mut violations = Violations::new();
         let list = Place::of("Statements");
@@ -129,7 +129,7 @@ impl BatchInput {
 }
 
 impl TransactionInput {
-    /// The model's constraints.
+    /// Validates the request against AWS's API model.
     pub(super) fn check(&self) -> Result<(), ApiError> {
         let mut violations = Violations::new();
         let list = Place::of("TransactStatements");

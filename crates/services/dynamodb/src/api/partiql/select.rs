@@ -34,7 +34,7 @@ pub(super) struct Options {
 #[derive(Debug, Default)]
 pub(super) struct Found {
     pub(super) items: Vec<Item>,
-    /// Where the next one begins.
+    /// Where the next page begins.
     pub(super) next: Option<Place>,
     pub(super) consumed: Consumed,
     read: u64,
@@ -95,7 +95,7 @@ pub(super) async fn run(
     Ok(found)
 }
 
-/// The item that a SELECT of a batch or a transaction is about; it may ask for the key and nothing else.
+/// The single item that a SELECT in a batch or transaction reads. Its WHERE clause must be exactly the key.
 ///
 /// # Errors
 /// When lists name too many items; `unnamed` when the clause is not a key.
@@ -157,7 +157,7 @@ fn paths(select: &Select) -> Option<Projection> {
     Some(Projection::of(names.into_iter().map(Path::top).collect()))
 }
 
-/// Whether all values that stand for key attributes are of their types.
+/// Checks that the values given for key attributes have those attributes' types.
 fn check_values(plan: &KeyPlan, keys: &KeySchema) -> Result<(), ApiError> {
     let check = |name: &str, value: &AttributeValue| {
         let kind = keys.attributes().find(|(n, _)| *n == name);
@@ -185,7 +185,7 @@ fn check_values(plan: &KeyPlan, keys: &KeySchema) -> Result<(), ApiError> {
     }
 }
 
-/// A read by the index's hash key may ask only for what the index holds; a scan finds nothing there.
+/// Refuses a keyed read of an index that filters on unprojected attributes. A scan with such a filter just finds nothing.
 fn refuse_unprojected(plan: &KeyPlan, source: &Source<'_>) -> Result<(), ApiError> {
     let (KeyPlan::Items { rest, .. } | KeyPlan::Partitions { rest, .. }) = plan else {
         return Ok(());

@@ -22,7 +22,7 @@ const DIGEST_BYTES: usize = 16;
 pub(super) struct Place {
     /// How many reads of the statement are done.
     pub(super) done: usize,
-    /// The key at which the read after them stopped.
+    /// The key at which the first unfinished read stopped.
     pub(super) last: Option<Item>,
 }
 
@@ -51,7 +51,7 @@ impl Tokens {
         Tokens { digest }
     }
 
-    /// The token of this place.
+    /// Encodes a page position as a pagination token.
     pub(super) fn write(&self, place: Place) -> String {
         let written = Written {
             done: place.done,
@@ -63,10 +63,10 @@ impl Tokens {
         STANDARD.encode(token)
     }
 
-    /// The place of a token of this statement.
+    /// Decodes and verifies a pagination token of this statement.
     ///
     /// # Errors
-    /// `ValidationException` when it is none.
+    /// `ValidationException` for an invalid token.
     pub(super) fn read(&self, token: &str) -> Result<Place, ApiError> {
         let invalid = || ApiError::validation("The NextToken was not returned by a statement");
         let bytes = STANDARD.decode(token).map_err(|_| invalid())?;

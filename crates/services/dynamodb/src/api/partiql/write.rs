@@ -65,7 +65,7 @@ impl Write {
         })
     }
 
-    /// The call that carries it out.
+    /// The partition call that executes this write.
     pub(super) fn call(&self, show_old: bool) -> Call {
         Call {
             to: self.to.clone(),
@@ -171,7 +171,7 @@ pub(super) fn table(context: &Context<'_>, name: &str) -> Result<Arc<TableRoute>
     target::table(context, name)
 }
 
-/// The item that EXISTS is about, when it asks something of just one item.
+/// The item that an EXISTS checks. None unless it names one item of the table, and a condition beyond the key.
 pub(super) fn existing(select: &Select, names: &[&str]) -> Option<NamedItem> {
     let named = named_item(&select.condition, names.iter().copied(), Naming::Equality);
     named.filter(|item| select.index.is_none() && !item.rest.is_empty())

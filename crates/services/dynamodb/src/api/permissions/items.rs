@@ -21,7 +21,7 @@ use crate::api::model::Op;
 use crate::api::partiql;
 use crate::api::permissions::{Subject, Touched, tables};
 
-/// Tables of a batch, or parts of a transaction.
+/// The most tables in a batch, or actions in a transaction.
 const PARTS_MAX: usize = 100;
 
 /// The request parameters that most policies are decided by. Reading only these skips the item.
@@ -92,7 +92,8 @@ pub(crate) fn needs(
     super::kms::with_item_needs(context, needs)
 }
 
-/// Authorization overhead matters most for the cheapest operation, so its body is parsed only once.
+/// The permissions that GetItem needs. Authorization overhead matters most for the cheapest operation, so its body is parsed only
+/// once.
 fn get_item(context: &Context<'_>, body: &[u8], depth: Depth) -> Result<Option<Need>, ApiError> {
     let input: Box<GetInput> = Box::new(read(body)?);
     let Some(key) = &input.key else {
@@ -112,7 +113,7 @@ fn on<'a>(action: &'a str, table: Option<&'a str>) -> Subject<'a> {
     }
 }
 
-/// One more than is allowed, so that too many are refused without being read.
+/// Yields at most one part more than the limit, so that an oversized request is refused without reading it all.
 fn parts<T>(all: Option<impl IntoIterator<Item = T>>) -> impl Iterator<Item = T> {
     all.into_iter().flatten().take(PARTS_MAX + 1)
 }

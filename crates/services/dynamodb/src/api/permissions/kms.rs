@@ -27,7 +27,7 @@ impl<'a> Encrypted<'a> {
         }
     }
 
-    /// The key's own region decides, also for a replica.
+    /// The permissions needed to decrypt with a table's KMS key. The key's own region evaluates them, also for a replica.
     pub(super) fn decrypt(
         &self,
         view: &View,

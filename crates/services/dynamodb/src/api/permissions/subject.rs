@@ -55,7 +55,7 @@ impl Touched {
         self.keys.push((name, value.to_string()));
     }
 
-    /// `Select` has a value also where the request gives none. Otherwise a read of whole items would pass `…IfExists`.
+    /// Sets the condition key `Select`, even if the request gives none. Otherwise a read of whole items would pass `…IfExists`.
     pub(crate) fn select(&mut self, is_projected: bool, index: Option<&str>) {
         self.key(
             keys::dynamodb::Select,
@@ -67,7 +67,7 @@ impl Touched {
         );
     }
 
-    /// A failed condition can return the whole item too.
+    /// Sets the condition key for the returned values. A failed condition can return the whole item too.
     pub(crate) fn returns(&mut self, values: Option<&str>, on_failure: Option<&str>) {
         for value in on_failure
             .filter(|word| *word != "NONE")
@@ -80,7 +80,7 @@ impl Touched {
 }
 
 impl Subject<'_> {
-    /// The need without condition keys, and the table if it exists.
+    /// The required permission without condition keys, and the table if it exists.
     fn resolve(&self, context: &Context<'_>) -> Result<(Need, Option<Arc<TableRoute>>), ApiError> {
         let name = table_of(context, self.table.unwrap_or("*"))?;
         let region = context.region.name.as_str();
@@ -132,7 +132,7 @@ impl Subject<'_> {
         })
     }
 
-    /// `describe` runs only if some policy reads condition keys.
+    /// The permission that this access needs. `describe` runs only if some policy reads condition keys.
     pub(crate) fn need(
         &self,
         context: &Context<'_>,
@@ -186,7 +186,7 @@ fn policy_depth(need: &Need) -> Depth {
         .map_or(Depth::Resources, |policy| policy.depth())
 }
 
-/// Numbers are in their one normal form, so `1.0` does not get past a Deny of `1`.
+/// A key value as policies see it. Numbers are normalized, so `1.0` does not get past a Deny of `1`.
 fn key_text(value: &AttributeValue) -> Option<String> {
     match value {
         AttributeValue::S(text) => Some(text.clone()),

@@ -18,7 +18,7 @@ use crate::api::model::{Op, member as m};
 use crate::api::streams::iterated_stream;
 
 const BODY_BYTES_MAX: usize = 1 << 20;
-/// AWS fills a replica or a restored table with its caller's permission for these.
+/// The operations that a caller must be allowed on a new replica or restored table, because AWS fills it with them.
 const FILLING: [Op; 7] = [
     Op::Scan,
     Op::Query,
@@ -28,7 +28,8 @@ const FILLING: [Op; 7] = [
     Op::DeleteItem,
     Op::BatchWriteItem,
 ];
-/// The first of these that an operation has names its resource. Without one it is `table/*`.
+/// The request parameters that can name an operation's resource; the first one present wins. Without one the resource is
+/// `table/*`.
 const RESOURCES: [&str; 10] = [
     m::TableName,
     m::ResourceArn,
@@ -75,7 +76,7 @@ pub(super) fn needs(
             let own = body[m::IndexName].as_str().map_or(own, |index| {
                 on(context, operation, &format!("{named}/index/{index}"))
             });
-            // Its reports show the table's keys.
+            // Contributor Insights reports reveal the table's keys, so this call needs the same KMS permission as reading items.
             if operation == Op::UpdateContributorInsights {
                 with_item_needs(context, vec![own])?
             } else {
@@ -156,7 +157,7 @@ fn on(context: &Context<'_>, operation: Op, named: &str) -> Need {
     need.looked_up(Lookup::Resource)
 }
 
-/// A step on a table that the call creates, and that has neither tags nor a policy yet.
+/// The permission for an operation on a table that the call creates, and that has neither tags nor a policy yet.
 fn step(table: &Need, operation: Op) -> Need {
     Need::new(format!("dynamodb:{}", operation.name()), &table.resource)
         .in_resource_region()
@@ -178,7 +179,7 @@ fn list(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
-/// Tags and a policy need their own permissions also when a table is created with them.
+/// Adds the permissions for a request's tags and resource policy, which are needed also when a table is created with them.
 fn settings(own: Need, body: &Value) -> Vec<Need> {
     let text = |value: &Value| text(value).to_owned();
     let added = BTreeMap::from_iter(
@@ -224,7 +225,8 @@ fn attaching(
     )?)
 }
 
-/// A replica is a table of another region. Source: "Using IAM with global tables" in the developer guide.
+/// The permissions needed on replicas, which are tables of other regions. Source: "Using IAM with global tables" in the developer
+/// guide.
 fn replicas(context: &Context<'_>, own: &Need, body: &Value) -> Result<Vec<Need>, ApiError> {
     let there = |action: &str, region: &str| {
         let arn =

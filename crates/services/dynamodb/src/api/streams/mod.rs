@@ -1,4 +1,5 @@
-//! DynamoDB Streams. A stream is a tap of its table, and its shards are those that the partitions keep for that tap.
+//! DynamoDB Streams. A stream is a tap (a change consumer) of its table, and its shards are those that the partitions keep for
+//! that tap.
 
 mod describe;
 mod names;

@@ -11,7 +11,7 @@ use crate::api::context::Context;
 use crate::api::error::ApiError;
 use crate::model::{Stream, StreamView, name_of};
 
-/// In the order of AWS's model, in which the lower bit of a place stands for new images, the upper one for old ones.
+/// The stream view types, in the order of AWS's model. Bit 0 of the index means new images, and bit 1 old images.
 pub(crate) const VIEW_TYPES: [&str; 4] =
     ["KEYS_ONLY", "NEW_IMAGE", "OLD_IMAGE", "NEW_AND_OLD_IMAGES"];
 const ITERATOR_LIFE_MS: u64 = 15 * 60 * 1_000;
@@ -50,7 +50,7 @@ pub(crate) fn iterated_stream(context: &Context<'_>, iterator: &str) -> Result<S
     ))
 }
 
-/// The Kinesis adapter reads the second part as a time.
+/// Formats a shard id. The Kinesis adapter reads the second part as a time.
 pub(super) fn shard_name(id: ShardId) -> String {
     format!(
         "shardId-{:020}-{:08x}{:04x}",
@@ -68,8 +68,8 @@ pub(super) fn shard_of(name: &str) -> Option<ShardId> {
     })
 }
 
-/// All have one length and no leading zero, so that they compare alike as texts and as numbers. The halves of a split count on
-/// from the same place: the partition keeps their numbers apart.
+/// Formats a sequence number. All have one length and no leading zero, so they sort alike as text and as numbers. Each includes
+/// its partition, because both halves of a split continue from the same position.
 pub(super) fn sequence_name(shard: ShardId, at: Sequence) -> String {
     format!("1{:016}{:09}", at.0, shard.partition.0)
 }
@@ -92,7 +92,7 @@ impl ShardIterator {
     pub(super) fn write(&self, now: UnixMillis) -> String {
         let mut bytes = postcard::to_stdvec(&(self, now)).expect("plain data");
         bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
-        // A text that begins with a dash would be an option to the command line.
+        // The prefix keeps an iterator from starting with a dash, which the aws command line would parse as an option.
         format!("1|{}", URL_SAFE_NO_PAD.encode(bytes))
     }
 

@@ -23,9 +23,10 @@ use crate::model::{
     TableRecord, TableStatus, TableTaps,
 };
 
-/// Elements of a table's key and of a local index's.
+/// The most elements in the key schema of a table or an LSI.
 const KEYS_MAX: usize = 2;
-/// Elements of a global index's key: four on each side, and enough more to tell which side has too many.
+/// The most elements parsed in a GSI's key schema. Four partition and four sort keys are valid; the excess allows a precise
+/// error.
 pub(super) const GLOBAL_KEYS_MAX: usize = 16;
 
 /// A parsed `CreateTable` request.
@@ -175,7 +176,8 @@ impl<'j> Request<'j> {
         })
     }
 
-    /// DynamoDB Local accepts definitions that no key uses if the table has an index, and public suites send them.
+    /// Drops attribute definitions that no key uses. DynamoDB Local accepts them if the table has an index, and public suites
+    /// send them.
     fn drop_unused(&self, attributes: &mut Vec<AttributeDefinition>) {
         if self.local.is_none() && self.global.is_none() {
             return;

@@ -20,7 +20,7 @@ pub struct KinesisFeed {
     pub source: String,
     /// The ARN of the Kinesis data stream.
     pub destination: String,
-    /// The unit of its records' times.
+    /// Whether record timestamps are in microseconds rather than milliseconds.
     pub has_microseconds: bool,
 }
 
@@ -99,7 +99,7 @@ fn require_active(taps: &TableTaps, arn: &str) -> Result<(), ApiError> {
         })
 }
 
-/// `apply` returns the status for the answer.
+/// Changes a table's Kinesis destination. `apply` returns the status for the answer.
 async fn change(
     context: &Context<'_>,
     fields: &Fields<'_>,

@@ -17,7 +17,7 @@ pub(super) async fn put(context: &Context<'_>, body: &Body<'_>) -> Result<Value,
     let fields = body.fields();
     let policy = fields.string("Policy")?;
     let expected = fields.string("ExpectedRevisionId")?;
-    // No policy binds an administrator's key, so one can always be removed.
+    // Ignore this confirmation: no policy restricts an administrator's key, so a policy can always be removed.
     fields.boolean("ConfirmRemoveSelfResourceAccess")?;
     let mut violations = Violations::new();
     violations.required(&Place::of("Policy"), policy);

@@ -35,7 +35,7 @@ pub(super) async fn describe(context: &Context<'_>, body: &Body<'_>) -> Result<V
     let name = named_table(context, body)?;
     let Some(read) = context.catalog().read::<TableRecord>(name).await? else {
         let mut error = ApiError::table_not_found(name);
-        // Callers that wait for a restore ask here, and DynamoDB has no events.
+        // Add the reason of a failed restore: callers poll DescribeTable for it, and DynamoDB has no events.
         if let Some(failed) = context.catalog().read::<FailedRestore>(name).await? {
             error.message = format!(
                 "{}. Its restore failed: {}",

@@ -6,7 +6,8 @@ use crate::api::context::Context;
 use crate::api::error::ApiError;
 use crate::model::{IndexStatus, TableRecord, TableStatus};
 
-/// A large index, or a zone that is down, may take longer. The answer then shows the change as under way.
+/// The longest wait for a table change in test mode. A large index, or a zone that is down, may take longer. The answer then
+/// shows the change as under way.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// The record to answer with. `written` is the one that the request has committed.

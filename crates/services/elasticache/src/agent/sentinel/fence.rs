@@ -15,11 +15,12 @@ use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
 use crate::model::{Cache, Shard};
 
-/// Outlasts a failover that began just before the primary answered again.
+/// How long a replica stays fenced. It outlasts a failover that began just before the primary answered again.
 const FENCED_FOR: Duration = Duration::from_secs(4);
-/// A busy replica must not hold up the failover.
+/// The timeout for fencing a replica. A busy replica must not hold up the failover.
 const ANSWER_WAIT: Duration = Duration::from_millis(500);
-/// Sentinels rank replicas by their last INFO, which they request every second.
+/// The timeout for the Sentinels to learn a fenced replica's offset. Sentinels rank replicas by their last INFO, which they
+/// request every second.
 const RANKED_WITHIN: Duration = Duration::from_millis(1_200);
 const POLL_EVERY: Duration = Duration::from_millis(50);
 
@@ -113,7 +114,7 @@ impl AgentHost {
     ) -> Result<Option<u64>, StepError> {
         let client = self.reach(cache, replica)?;
         let link = client.info().await?.replica;
-        // One without a link is fenced too: it connects as soon as the primary resumes.
+        // A replica without a link is fenced too: it connects as soon as the primary resumes.
         if link.is_some_and(|link| link.primary == Some(primary)) {
             client.pause_writes(FENCED_FOR).await?;
             self.fenced_at.send_replace(Some(Instant::now()));

@@ -1,4 +1,4 @@
-//! The region's Sentinels beside a node's own: what they say of a primary, and that they are there.
+//! The other nodes' Sentinels: queries about a primary, and introducing them to the local Sentinel.
 
 use std::net::SocketAddr;
 
@@ -15,8 +15,8 @@ use crate::agent::sentinel::process::PASSWORDS;
 use crate::model::{Cache, Sentinel, SentinelPasswords};
 
 impl AgentHost {
-    /// Whether a Sentinel takes the server there for the cache's primary, and knows a replica and another Sentinel: silent for
-    /// a second, that server is replaced. One that does not answer promotes nobody.
+    /// Whether some Sentinel would replace the primary at this address if it fell silent: it must monitor that primary, and know
+    /// a replica and another Sentinel. A Sentinel that does not answer counts as unable.
     pub(crate) async fn could_elect(
         &self,
         cache: &Stored<Cache>,

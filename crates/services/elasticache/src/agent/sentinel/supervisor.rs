@@ -85,7 +85,7 @@ struct Wanted {
     elected: u64,
 }
 
-/// One Sentinel's keeper.
+/// The supervisor of one Sentinel process.
 pub(super) struct SentinelSupervisor {
     pub(super) host: Arc<AgentHost>,
     pub(super) tls: RedisTls,
@@ -106,8 +106,9 @@ struct MonitoredCache {
 }
 
 impl MonitoredCache {
-    /// Whether the Sentinel has elected a primary itself, and is done with it. It then keeps trying to publish that on the
-    /// engine, until it watches anew. The record also wins that way if it has named another primary at the same epoch.
+    /// Whether the Sentinel has finished an election of its own that the catalog already covers, and must monitor afresh. Until
+    /// then it keeps trying to publish the result on the engine. This also lets the record win if it names another primary at the
+    /// same epoch.
     fn is_overtaken(&self, master: &WatchedMaster, wanted: &Wanted) -> bool {
         let epoch = master.config_epoch;
         !master.failing_over && epoch > self.elected && epoch <= wanted.elected
@@ -182,7 +183,7 @@ impl SentinelSupervisor {
             self.host.forget_election(&master.name);
         }
         let own = sentinel.client();
-        // One that has lost its disk returns on another port.
+        // Refresh the other Sentinels' addresses: one that has lost its disk returns on another port.
         let others = self.host.other_sentinels(self.tls)?;
         for master in &masters {
             if others != self.others || usize::from(master.other_sentinels) < others.len() {
@@ -227,7 +228,7 @@ impl SentinelSupervisor {
         self.begin_watching(wanted).await
     }
 
-    /// Has the Sentinel watch what it does not yet.
+    /// Starts monitoring the wanted primaries that the Sentinel does not monitor yet.
     async fn begin_watching(&mut self, all: &BTreeMap<String, Wanted>) -> Result<(), StepError> {
         let Some(sentinel) = &self.running else {
             return Ok(());
@@ -255,7 +256,7 @@ impl SentinelSupervisor {
                 hides_config: wanted.cache.record.hides_config,
             };
             sentinel.client().watch(&watching).await?;
-            // Without the epoch it would go by what any other one says, also of a primary that was replaced.
+            // Give the Sentinel the configuration epoch, or it would believe any other Sentinel, even about a replaced primary.
             let known = WatchedMaster::told(name, wanted.primary, elected);
             introduce(sentinel.client(), &known, &self.others).await?;
             let resource_id = wanted.cache.record.resource_id.clone();
@@ -297,7 +298,7 @@ impl SentinelSupervisor {
         Ok(())
     }
 
-    /// Whether caches like this one are this Sentinel's.
+    /// Whether this Sentinel is the one responsible for the cache.
     fn is_in_charge(&self, cache: &Cache) -> bool {
         cache.settings.transit_encryption == (self.tls == RedisTls::Only)
     }

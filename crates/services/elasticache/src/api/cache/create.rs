@@ -36,7 +36,7 @@ pub(crate) struct Plan {
     pub(crate) tags: Vec<Tag>,
 }
 
-/// Reserves an address with the wanted port; with one of the range for endpoints where every address has that port.
+/// Reserves an address with the wanted port. If that port is taken on every address, uses one from the endpoints' range.
 pub(crate) fn reserve(context: &Context<'_>, wanted: u16) -> Result<EndpointAddress> {
     context.region.ports.reserve(wanted.into()).ok_or_else(|| {
         ElastiCacheError::InsufficientCapacity(format!(
@@ -63,7 +63,8 @@ impl Plan {
         }
         match context.region.ports.reserve(main.with_port(wanted + 1)) {
             Some(reader) if reader.host == main.host => Ok((main, Some(reader))),
-            // One name must lead to both ports. Port 0 asks for one of the range, which is on the shared address.
+            // Both endpoints must be on one host name. Port 0 requests a port from the configured range, which is on the shared
+            // address.
             _ => Ok((reserve(context, 0)?, Some(reserve(context, 0)?))),
         }
     }
@@ -203,7 +204,7 @@ async fn require_free(context: &Context<'_>, id: &str, kind: Kind) -> Result<()>
     Err(ElastiCacheError::AlreadyExists(kind, id.to_owned()))
 }
 
-/// Holds the groups and the snapshot that a new cache refers to.
+/// Rewrites the groups and the snapshot that a new cache refers to unchanged, so that their concurrent deletion conflicts.
 async fn hold_references(context: &Context<'_>, cache: &Cache) -> Result<Txn> {
     let parameters = parameter_group::find(context, &cache.settings.parameter_group).await?;
     let (_, subnets) = subnet_group::find(context, &cache.settings.subnet_group).await?;

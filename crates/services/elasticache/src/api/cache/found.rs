@@ -12,7 +12,7 @@ pub(crate) struct Caches(Vec<Stored<Cache>>);
 #[derive(Clone, Copy)]
 pub(crate) struct ClusterRef<'c> {
     pub(crate) stored: &'c Stored<Cache>,
-    /// None for a cache of its own.
+    /// The shard and member numbers; none for a cluster that is not in a replication group.
     pub(crate) member: Option<(ShardNumber, MemberNumber)>,
 }
 

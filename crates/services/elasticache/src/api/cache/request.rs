@@ -103,10 +103,10 @@ pub(crate) async fn new_settings(
     Ok(settings)
 }
 
-/// AWS wants data tiering to be asked for with the node types that have it, and with no others.
+/// Checks that data tiering is requested with exactly the node types that have it, as AWS requires.
 fn check_data_tiering(context: &Context<'_>, settings: &Settings) -> Result<()> {
     let has = has_data_tiering(&settings.node_type);
-    // A cache that is restored with the node type of its snapshot needs no word of it.
+    // A cache that is restored with its snapshot's node type need not request data tiering explicitly.
     let implied = has && context.params.text("CacheNodeType").is_none();
     let asked = context.params.boolean("DataTieringEnabled")?;
     if asked.unwrap_or(implied) == has {

@@ -11,7 +11,7 @@ use crate::api::replication_group::add_replica;
 use crate::api::{Context, ElastiCacheError, Reply, Result, check, invalid, refused, tags};
 use crate::model::{CacheKind, Engine};
 
-/// Nodes of a Memcached cluster.
+/// The most nodes in a Memcached cluster.
 pub(super) const NODES_MAX: i64 = 40;
 
 /// `CreateCacheCluster`.

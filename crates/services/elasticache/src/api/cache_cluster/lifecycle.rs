@@ -135,7 +135,7 @@ pub(super) fn nodes_named(
     Ok(found)
 }
 
-/// Writes the changed cache of the cluster with this name, and describes the cluster.
+/// Commits the changed record of the cache cluster with this name, and describes the cluster.
 pub(super) async fn write(
     context: &Context<'_>,
     txn: Txn,

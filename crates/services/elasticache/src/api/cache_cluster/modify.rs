@@ -106,7 +106,7 @@ fn change_nodes(
     Ok(txn)
 }
 
-/// Nodes that come, each with an address, and their endpoints in the transaction.
+/// Creates the records of added nodes, each with an address, and adds their endpoints to the transaction.
 fn coming(
     context: &Context<'_>,
     stored: &Stored<Cache>,

@@ -84,7 +84,7 @@ pub(super) fn to_element(
         .field("ARN", context.arn("cluster", id))
 }
 
-/// The security groups and the notification topic, which have no effect.
+/// The response elements for the security groups and the notification topic.
 fn recorded(settings: &Settings) -> impl Iterator<Item = Element> {
     let by_name = Element::list(
         "CacheSecurityGroups",
@@ -109,7 +109,7 @@ fn recorded(settings: &Settings) -> impl Iterator<Item = Element> {
     [by_name, by_id].into_iter().chain(topic)
 }
 
-/// A group's members tell that it delivers logs, not where to.
+/// Adds the log delivery fields. A group's member shows only whether its group delivers logs, not the destinations.
 fn with_logs(element: Element, settings: &Settings, grouped: bool) -> Element {
     let own = if grouped {
         &[][..]
@@ -135,7 +135,7 @@ pub(super) fn members_of(cluster: ClusterRef<'_>) -> Vec<(ShardNumber, MemberNum
         .collect()
 }
 
-/// A member of a group is shown by what happens to itself, where that is known.
+/// A cache cluster's status. A group's member shows its own state where that is known.
 fn status_of(cluster: ClusterRef<'_>) -> &'static str {
     let cache = &cluster.stored.record;
     let whole = cache.status.of_cluster();
@@ -239,7 +239,7 @@ fn parameter_group(
         ))
 }
 
-/// A node of a Redis or Valkey cluster has the number 0001, whatever member of a group it is.
+/// A node's `CacheNodeId`. A node of a Redis or Valkey cluster has the number 0001, whatever member of a group it is.
 fn node_id(cache: &Cache, number: MemberNumber) -> String {
     match cache.settings.engine {
         Engine::Memcached => format!("{:04}", number.0),

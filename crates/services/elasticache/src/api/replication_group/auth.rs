@@ -95,7 +95,7 @@ fn set_token(settings: &mut Settings, token: TokenHash, rotate: bool) -> Result<
     settings.auth = Auth::Token {
         accepted,
         changed_at: UnixMillis::now(),
-        // Having no token counts as the older one of two, until the next change.
+        // When rotation adds the first token, logins without a token stay valid until the next change.
         is_optional: rotate && settings.auth == Auth::None,
     };
     Ok(())
@@ -111,7 +111,8 @@ fn delete_token(settings: &mut Settings) -> Result<()> {
     }
 }
 
-/// A token stays: only a group that loses its last user group is open afterwards.
+/// Detaches the requested user groups. An AUTH token is unaffected; a cache that loses its last user group needs no
+/// authentication.
 fn remove_groups(context: &Context<'_>, settings: &mut Settings) -> Result<()> {
     let remove = context.params.list("UserGroupIdsToRemove", "member");
     let remove_all = context.params.flag("RemoveUserGroups")?;

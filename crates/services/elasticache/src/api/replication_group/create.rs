@@ -10,11 +10,11 @@ use crate::api::{Context, Reply, Result, check, invalid, parameter_group, refuse
 use crate::model::{CacheKind, Engine, Settings, SlotRange, Snapshot};
 use crate::offerings::{find_node_type, version_key};
 
-/// Members of a shard, the primary among them.
+/// The most members of a shard, including the primary.
 const MEMBERS_MAX: u16 = 6;
-/// Replicas of a shard.
+/// The most replicas of a shard.
 pub(super) const REPLICAS_MAX: i64 = 5;
-/// Shards of a group.
+/// The most shards of a replication group.
 pub(super) const SHARDS_MAX: u16 = 500;
 const SLOTS: u32 = 16_384;
 /// The first version that cluster mode is offered with.
@@ -71,8 +71,8 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     Ok(vec![shape::to_element(context, &stored)])
 }
 
-/// Each shard of a snapshot is loaded whole before its keys are spread. A smaller node would evict keys that the group has
-/// capacity for.
+/// Checks that the node type can hold each of the snapshot's shards. Each shard of a snapshot is loaded whole before its keys are
+/// spread. A smaller node would evict keys that the group has capacity for.
 fn check_space(settings: &Settings, snapshot: &Snapshot) -> Result<()> {
     let memory = |of: &Settings| find_node_type(&of.node_type).map(|node| node.maxmemory_bytes);
     let spreads = usize::from(settings.shards) > snapshot.shards.len();
@@ -276,8 +276,8 @@ fn is_cluster_mode(
     }
 }
 
-/// Cluster mode needs what versions before 7.0 have not: a port for the bus that is chosen, and shards that keep their
-/// replicas when they have no slots.
+/// Refuses cluster mode before version 7.0, which added a configurable bus port, and shards that keep their replicas without
+/// slots.
 fn require_cluster_version(settings: &Settings) -> Result<()> {
     let version = &settings.engine_version;
     if settings.cluster_mode && version_key(version) < version_key(CLUSTER_VERSION_MIN) {
@@ -288,7 +288,7 @@ fn require_cluster_version(settings: &Settings) -> Result<()> {
     Ok(())
 }
 
-/// The slots of one of several shards that have as many each, but for one.
+/// The slot range of shard `at`, when the slots are divided evenly among `shards`.
 pub(super) fn even_slots(at: u16, shards: u16) -> SlotRange {
     let edge = |at: u32| u16::try_from(at * SLOTS / u32::from(shards)).unwrap_or(u16::MAX);
     SlotRange {

@@ -32,7 +32,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// Settings that are chosen once.
+/// Refuses changes to settings that are fixed at creation.
 fn refuse_fixed(context: &Context<'_>, cache: &Cache) -> Result<()> {
     let params = &context.params;
     if !params.admits("ClusterMode", shape::enabled(cache.settings.cluster_mode)) {

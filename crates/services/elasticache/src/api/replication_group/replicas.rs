@@ -97,7 +97,7 @@ pub(crate) async fn add_replica(
         let own = read_tags(&context.params)?;
         let added = cache.topology.shards.get_mut(&shard).and_then(|s| s.members.values_mut().next_back());
         if let Some(added) = added.filter(|_| !own.is_empty()) {
-            // As at AWS, it then gets none of the group's.
+            // As at AWS, a replica with tags of its own inherits none of the group's.
             added.tags = Some(own);
         }
         cache.settings.replicas = has + 1;

@@ -11,7 +11,7 @@ use crate::api::{
 use crate::model::{CacheKind, Engine, Serverless, Settings, Snapshot};
 use crate::offerings::{default_group, family_told};
 
-/// With the primary, one member in each of three zones.
+/// The replicas of a serverless cache. With the primary, that is one member in each of three zones.
 const REPLICAS: u16 = 2;
 
 /// `CreateServerlessCache`.

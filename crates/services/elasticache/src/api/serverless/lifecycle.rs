@@ -82,7 +82,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
         if stored.record.status == Status::Deleting {
             return Err(invalid_state(&stored, "is already being deleted"));
         }
-        // An automated snapshot would go with its cache anyway.
+        // Only a pending manual snapshot blocks the deletion: an automated one would be deleted with its cache anyway.
         for order in &stored.record.orders {
             if let Order::Snapshot { name, .. } = order
                 && let Some(taken) = context.read::<Snapshot>(name).await?

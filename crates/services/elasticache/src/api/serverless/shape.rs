@@ -57,7 +57,7 @@ pub(super) fn cache(name: &'static str, context: &Context<'_>, stored: &Stored<C
         )
 }
 
-/// Limits that nobody asked for are left out: Terraform would take them for a change.
+/// The `CacheUsageLimits` element. Limits that nobody asked for are left out: Terraform would take them for a change.
 fn usage_limits(settings: &Serverless) -> Option<Element> {
     let shown = |name, limit: UsageLimit| {
         let element = Element::new(name)

@@ -18,9 +18,9 @@ use crate::model::{
     SnapshotStatus, Status,
 };
 
-/// Snapshots of one answer.
+/// The most snapshots on one page of a response.
 const PAGE_MAX: i64 = 50;
-/// A segment of an object's name in the archive.
+/// The length limit of a snapshot's name, which must fit in one segment of an archive object's name.
 const SNAPSHOT_NAME_CHARS_MAX: usize = 128;
 
 /// `CreateSnapshot`.

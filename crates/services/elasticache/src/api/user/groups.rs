@@ -129,7 +129,7 @@ pub(crate) async fn find_group(context: &Context<'_>, name: &str) -> Result<Stor
     context.find(Kind::UserGroup, name).await
 }
 
-/// Holds the user groups whose users may connect to a cache.
+/// Rewrites a cache's user groups unchanged in the transaction, so that their concurrent deletion conflicts.
 pub(crate) async fn hold_groups(context: &Context<'_>, mut txn: Txn, auth: &Auth) -> Result<Txn> {
     if let Auth::Users(groups) = auth {
         for name in groups {
@@ -139,7 +139,7 @@ pub(crate) async fn hold_groups(context: &Context<'_>, mut txn: Txn, auth: &Auth
     Ok(txn)
 }
 
-/// Checks a group's users, and holds them.
+/// Validates a group's users, and rewrites them unchanged so that their concurrent deletion conflicts.
 async fn hold_users(context: &Context<'_>, group: &UserGroup) -> Result<Txn> {
     if group.users.len() > USERS_MAX {
         return invalid(format!("A user group has at most {USERS_MAX} users."));

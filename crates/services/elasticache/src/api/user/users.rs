@@ -12,7 +12,7 @@ use crate::api::{
 };
 use crate::model::{Engine, User, UserGroup, UserStatus};
 
-/// The user that is always there, and is in no way changed.
+/// The name of the built-in user, which always exists and cannot be modified.
 pub(super) const DEFAULT_USER: &str = "default";
 const NAME_CHARS_MAX: usize = 120;
 /// Accounts that engines have for agents, replicas and Sentinels.

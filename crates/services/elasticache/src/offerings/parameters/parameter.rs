@@ -15,9 +15,9 @@ pub struct Parameter {
     pub change: ChangeType,
     /// The first version of the engine that has it; empty if all have it.
     pub since: &'static str,
-    /// Whether Redis lacks it in every version.
+    /// Whether only Valkey has this parameter.
     pub is_valkeys: bool,
-    /// Why no engine gets it, if none does.
+    /// If the parameter is only stored and never passed to an engine: the reason.
     pub recorded: Option<&'static str>,
     /// Its description.
     pub description: &'static str,
@@ -110,8 +110,8 @@ pub enum ParameterKind {
 /// `ChangeType`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ChangeType {
-    /// Engines take it while they run.
+    /// A change takes effect on running engines.
     Immediate,
-    /// Engines take it when they start.
+    /// A change takes effect at the engine's next start.
     RequiresReboot,
 }

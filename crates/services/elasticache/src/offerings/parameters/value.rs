@@ -90,7 +90,7 @@ impl ParameterKind {
 }
 
 impl ChangeType {
-    /// AWS's word.
+    /// The value's name in AWS's API.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

@@ -35,7 +35,7 @@ pub(super) struct Servers {
 }
 
 impl Servers {
-    /// The first one leads.
+    /// Creates the engines, with the first as primary.
     pub(super) fn new() -> Servers {
         let heard = |member| Heard {
             follows: (member != 0).then_some(0),
@@ -63,14 +63,14 @@ impl Servers {
         }
     }
 
-    /// Whether it takes writes.
+    /// Whether this engine takes writes.
     pub(super) fn serves(&self, own: usize, now: u64) -> bool {
         let server = &self.all[own];
         let leads = server.data.follows.is_none() && server.owner == Some(own);
         server.data.runs && leads && now >= server.serves_from
     }
 
-    /// Whether it has heard of the newest election.
+    /// Whether this engine has heard of the newest election.
     pub(super) fn is_current(&self, own: usize) -> bool {
         let newest = self.all.iter().map(|server| server.epoch).max();
         let server = &self.all[own];
@@ -125,7 +125,7 @@ impl Servers {
         self.all[own].data.turn(Some(primary));
     }
 
-    /// Whether it comes up leading.
+    /// Whether this engine would start as a primary.
     pub(super) fn leads(&self, own: usize) -> Option<ClusterLead> {
         let server = &self.all[own];
         let lead = ClusterLead {

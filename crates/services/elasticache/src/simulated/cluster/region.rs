@@ -254,7 +254,7 @@ impl Region {
                     return;
                 }
                 self.servers.take_over(own);
-                // It says so at once.
+                // The promoted engine announces its takeover at once.
                 self.servers.gossip(self.reached(), self.now);
                 self.agents[own].promoted_at = Some(self.now);
             }

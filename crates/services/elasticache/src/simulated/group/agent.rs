@@ -30,7 +30,7 @@ pub(super) struct Agent {
     pub(super) role: Option<usize>,
     pub(super) promotable: bool,
     pub(super) primary_dead: bool,
-    /// When somebody else last changed that, and at which epoch of the record.
+    /// When something other than the agent last changed the engine's primary, and the record's epoch then.
     pub(super) moved: Option<(u64, Epoch)>,
     pub(super) next_poll: u64,
     /// The record, as it saw it last.
@@ -67,7 +67,7 @@ impl Agent {
         }
     }
 
-    /// With nothing on disk, and no word from its Sentinel yet.
+    /// An agent on a new host, with an empty disk and no report from its Sentinel yet.
     pub(super) fn on_another_host(seen: &Cache, now: u64) -> Agent {
         Agent {
             is_whole: false,
@@ -104,7 +104,7 @@ impl Agent {
         }
     }
 
-    /// The agent itself has it follow somebody, or lead.
+    /// Records that the agent itself made the engine a replica of `primary`, or a primary.
     pub(super) fn turn(&mut self, primary: Option<usize>) {
         self.promotable &= self.role.is_some() || primary.is_none();
         (self.role, self.moved) = (primary, None);

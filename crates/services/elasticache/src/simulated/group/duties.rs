@@ -99,7 +99,7 @@ impl Region {
         };
         let primary_dead = data.runs && !data.linked && data.follows.is_some_and(is_dead);
         let agent = &mut self.agents[own];
-        // Only a replica that was linked has a line to its primary.
+        // Only a replica that was linked has a watch connection to its primary.
         agent.primary_dead = primary_dead && agent.promotable;
         if data.runs {
             agent.note_info(data, is_primary, shard.epoch, now);

@@ -131,7 +131,7 @@ impl Region {
         if !reached[member] || !is_guarded || !others.into_iter().any(keeps) {
             return;
         }
-        // Two that are lost for good would take the catalog with them.
+        // Lose at most one host permanently: losing two would cost the catalog its quorum.
         let any_lost = self.agents.iter().any(|agent| agent.host.is_lost());
         if !any_lost && self.rng.random_ratio(1, 10) {
             self.lose_host(member);
@@ -154,7 +154,7 @@ impl Region {
         self.sentinels[member].runs = false;
     }
 
-    /// The member's host burns down.
+    /// Destroys the member's host, with its disk.
     fn lose_host(&mut self, member: usize) {
         self.tell(&format!("{member}: its host is lost"));
         self.end(member, false);
@@ -250,7 +250,7 @@ impl Region {
         if !(data.runs && data.follows.is_none() && self.meet(gateway, to)) {
             return;
         }
-        // Sentinels that elect another one drop what a replaced primary goes on taking: nobody promises that.
+        // Count a write only if there is no rival primary: writes that a replaced primary accepts are not guaranteed to survive.
         let counts = self.leads_alone(to);
         self.ledger.written += 1;
         let has_replica = data::write(&mut self.servers, to, self.ledger.written, self.now);

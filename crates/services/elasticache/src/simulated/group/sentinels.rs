@@ -1,14 +1,14 @@
 //! Three Sentinels, one beside each member, and what they do to the servers that they watch. After Redis's `sentinel.c` with the
-//! periods that `quorate_engines::sentinel` sets; that they know each other is their keepers' work.
+//! periods that `quorate_engines::sentinel` sets; their agents introduce them to each other.
 
 use rand::Rng;
 use rand::rngs::StdRng;
 
 use crate::simulated::data::{Data, MEMBERS};
 
-/// In steps of 100 ms, as all that follows.
+/// The Sentinel's down-after timeout. This and the following times are in steps of 100 ms.
 const DOWN_AFTER: u64 = 10;
-/// A Sentinel waits so long in all: for a closed port, or while its keeper asks the silent node.
+/// The total time that a Sentinel waits before a failover: for a closed port, or while its agent probes the silent node.
 const GONE_AFTER: u64 = 30;
 const FAILOVER_TIMEOUT: u64 = 20;
 /// The maximum jitter of a Sentinel's retry.
@@ -96,7 +96,7 @@ impl Sentinel {
         });
     }
 
-    /// Its keeper, or a Sentinel that has led a failover, tells it of a primary.
+    /// Tells this Sentinel of a primary, as its agent or another Sentinel's failover does.
     pub(super) fn hear(&mut self, primary: usize, config_epoch: u64, now: u64) {
         self.epoch = self.epoch.max(config_epoch);
         if let Some(watch) = self
@@ -108,7 +108,7 @@ impl Sentinel {
         }
     }
 
-    /// Its vote in an epoch.
+    /// Requests this Sentinel's vote. Returns true if it has not voted in this epoch or a later one.
     fn votes(&mut self, epoch: u64, tried: Option<u64>) -> bool {
         self.epoch = self.epoch.max(epoch);
         let is_first = self.voted < epoch;
@@ -290,7 +290,7 @@ fn finish(watch: &mut Watch, servers: &mut [Data], meets: &impl Fn(usize) -> boo
     }
 }
 
-/// A primary is gone when it is silent, or says for long that it follows somebody.
+/// Marks the primary as down if it is silent, or has long reported itself as a replica.
 fn notice_down(watch: &mut Watch, now: u64) {
     let known = &watch.known[watch.primary];
     let demoted =

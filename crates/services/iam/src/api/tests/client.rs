@@ -60,7 +60,7 @@ pub(super) async fn administrator(enforcement: Enforcement) -> Client {
 }
 
 impl Client {
-    /// The error is AWS's code.
+    /// Authenticates this client's key. An error is AWS's error code.
     pub(super) fn caller(&self) -> Result<Caller, &'static str> {
         let found = self.gate.directory.find(&self.key, self.token.as_deref());
         let key = found.map_err(|error| FrontDoorError::from(error).code)?;

@@ -19,7 +19,7 @@ pub(super) struct Kms {
     service: KmsService,
 }
 
-/// A catalog in memory never waits.
+/// Resolves a future without a runtime, which works because an in-memory catalog never waits.
 pub(super) fn at_once<T>(work: impl Future<Output = T>) -> T {
     match pin!(work).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(done) => done,

@@ -15,19 +15,19 @@ use crate::blue_green::Side;
 
 const METHOD: &str = "rds.cutover";
 
-/// Writes to a table are held for so long at most, while the green side catches up.
+/// The timeout for the green side to catch up, while writes to a table are blocked.
 pub(super) const REACH_WITHIN: Duration = Duration::from_millis(500);
-/// A snapshot that nobody has asked for by then is dropped.
+/// How long an unused snapshot of a table is kept.
 const SNAPSHOT_TTL: Duration = Duration::from_secs(10);
 
-/// The answer is a text, or none for "not yet".
+/// A request to another database's writer. The reply is a text, or none for "not yet".
 #[derive(Serialize, Deserialize)]
 pub(super) enum Request {
     Position,
     ExcludeClients,
     /// Waits for a barrier, up to `REACH_WITHIN`.
     Reach(Position),
-    /// The answer is a ticket for `Checksum`.
+    /// Opens a snapshot of a table. The reply is a ticket for `Checksum`.
     Snapshot(TableSpec),
     Checksum(String),
     Refresh(TableSpec),

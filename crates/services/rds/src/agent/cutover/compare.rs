@@ -11,9 +11,9 @@ use super::calls::{REACH_WITHIN, Request};
 use crate::agent::{AgentHost, StepError};
 use crate::blue_green::Side;
 
-/// A smaller table is first compared without holding its writes. Most are quiet.
+/// A table below this size is first compared without blocking its writes, as most are idle.
 const SMALL_BYTES: u64 = 8 << 20;
-/// The server ends a hold by itself a little later.
+/// The longest that a table's writes are blocked. The server releases the block by itself a little later.
 const HOLD_MAX: Duration = Duration::from_millis(1_500);
 /// Clients get this much time between two attempts.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -26,7 +26,7 @@ pub(super) struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
-    /// A sentence for each table that differs. The controller bounds the time.
+    /// Compares the blue and green tables, and returns a sentence for each table that differs. The controller bounds the time.
     pub(super) async fn differences(&self) -> Result<Vec<String>, StepError> {
         let mut found = Vec::new();
         for table in self.blue.tables().await? {
@@ -40,7 +40,7 @@ impl Comparison<'_> {
                 continue;
             }
             if is_view {
-                // The blue side has refreshed it, and the green one must not serve older rows.
+                // The blue side has refreshed this materialized view, so refresh it on the green side too.
                 self.catch_up().await?;
                 self.host
                     .ask_writer(self.green, Request::Refresh(table))
@@ -88,7 +88,7 @@ impl Comparison<'_> {
         }
     }
 
-    /// None if the hold may have ended before both snapshots were taken.
+    /// A table's checksums on both sides. None if its write block may have ended before both snapshots were taken.
     async fn checksums(
         &self,
         table: &TableSpec,

@@ -35,7 +35,7 @@ pub(super) struct Task {
     pub(super) writer: Writer,
 }
 
-/// None without sentences.
+/// Joins sentences into one message of bounded length; none if there are none.
 fn summary(mut sentences: Vec<String>) -> Option<String> {
     if sentences.len() > SENTENCES_MAX {
         let more = sentences.split_off(SENTENCES_MAX).len();
@@ -84,7 +84,7 @@ impl Task {
         }
     }
 
-    /// None once the stage or the writer is another.
+    /// Reads the deployment with both sides; none once its stage or this side's writer has changed.
     fn pair(&self) -> Result<Option<Pair>, CatalogError> {
         let view = self.host.catalog.view();
         let pair = view
@@ -126,7 +126,7 @@ impl Task {
         Ok(None)
     }
 
-    /// Returns the trouble that users should see.
+    /// Does this side's work for the current stage. Returns any problem that users should see.
     async fn step(&self) -> Result<Option<String>, StepError> {
         let Some(mut pair) = self.pair()? else {
             return Ok(None);

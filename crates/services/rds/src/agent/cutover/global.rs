@@ -24,11 +24,11 @@ use crate::global::{Copies, GlobalCluster, Transition, begin_rebuild, member_of,
 const POSITION: &str = "rds.global-position";
 const STEP_EVERY: Duration = Duration::from_secs(1);
 const POLL_EVERY: Duration = Duration::from_millis(10);
-/// Writes stop only once the target is no further behind.
+/// A switchover stops writes only once its target can catch up within this time.
 const CLOSE_WITHIN: Duration = Duration::from_millis(500);
 /// The longest that clients wait before a switchover is canceled.
 const DEMOTED_MS_MAX: u64 = 30_000;
-/// A secondary that reaches its primary, and gets no log for so long, needs log that is gone.
+/// A secondary that reaches its primary but gets no log for this long is assumed to need log that was removed.
 const STUCK_MAX: Duration = Duration::from_secs(30);
 const REBUILDS_APART: Duration = Duration::from_secs(60);
 
@@ -72,7 +72,7 @@ pub(super) fn route(host: &Arc<AgentHost>, router: &mut Router) {
     );
 }
 
-/// Whether its primary has logged a statement that gives each server other values.
+/// Whether the cluster's primary has logged a nondeterministic statement.
 fn has_other_values(view: &View, cluster: &Cluster) -> Result<bool, CatalogError> {
     let source = view
         .read::<ClusterFollowing>(&cluster.resource_id)?
@@ -206,7 +206,7 @@ impl Step<'_> {
             .await
     }
 
-    /// A position that a secondary has replayed is on its volume.
+    /// Whether the secondary in `region` replays up to `wanted` in time. A replayed position is on its volume.
     async fn is_reached(
         &self,
         region: &RegionName,

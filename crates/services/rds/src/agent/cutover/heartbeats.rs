@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use quorate_base::UnixMillis;
 use quorate_engines::{Cutover, EngineError, Position};
 
-/// Beyond this, the lag is overstated.
+/// The most positions of the primary that are tracked until the secondary reaches them. Beyond this, the lag is overstated.
 const PENDING_MAX: usize = 3_600;
 
 #[derive(Default)]
@@ -51,14 +51,14 @@ impl Heartbeats {
         self.has_moved || self.pending.is_empty()
     }
 
-    /// An upper bound, once the secondary has reached a position.
+    /// An upper bound on the secondary's lag; none until it has reached one of the primary's positions.
     pub(super) fn lag_ms(&self, now: UnixMillis) -> Option<u64> {
         self.complete_until
             .or(self.pending.front().map(|(at, _)| *at))
             .map(|since| now.millis_since(since))
     }
 
-    /// The sentences of a failover's event.
+    /// Describes the possible data loss, for a failover's event.
     pub(super) fn loss(&self) -> String {
         let known = match self.complete_until.zip(self.last_answer) {
             Some((until, last)) => format!(

@@ -17,7 +17,7 @@ pub(super) const POLL_EVERY: Duration = Duration::from_millis(5);
 #[derive(Clone, PartialEq)]
 enum Duty {
     Deployment(deployment::Duty),
-    /// With the global cluster's resource id.
+    /// A writer's work for the global cluster with this resource id.
     Global(String),
 }
 

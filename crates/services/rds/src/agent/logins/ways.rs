@@ -19,13 +19,13 @@ pub(super) struct Ways {
 }
 
 impl Ways {
-    /// Those that lead to the member with this resource id; none where it takes no tokens.
+    /// The endpoints that lead to the member with this resource id; none where it accepts no IAM tokens.
     pub(super) fn to(catalog: &Catalog, member: &str) -> Result<Option<Ways>, CatalogError> {
         let instances = catalog.view().list::<Instance>()?;
         let found = instances.iter().find(|i| i.record.resource_id == member);
         if let Some(Stored { id, record, .. }) = found {
             let own = (member_endpoint_id(id), record.endpoint);
-            // All of a Multi-AZ DB cluster's lead to each of its members at some time.
+            // Each endpoint of a Multi-AZ DB cluster may lead to any of its members.
             let further = multi_az::endpoints(id, record).into_iter();
             let further = further.map(|(id, endpoint)| (id, endpoint.at));
             let ways = std::iter::once(own).chain(further).collect();
@@ -39,7 +39,7 @@ impl Ways {
         Ok(clusters.find_map(|cluster| Ways::to_member(&cluster.id, &cluster.record, member)))
     }
 
-    /// A cluster's endpoints lead to each of its members at some time; those of other members do not.
+    /// The endpoints that may lead to a cluster's member: its own and the cluster's, but not those of other members.
     fn to_member(id: &str, cluster: &Cluster, member: &str) -> Option<Ways> {
         let mut members = cluster.members.iter();
         let (name, _) = members.find(|(_, m)| m.resource_id == member)?;

@@ -21,7 +21,7 @@ impl Member {
             .host
             .mysql(&assignment.instance().settings.engine_version)?;
         let mut parameters = assignment.wanted()?.settings;
-        // Nothing of a user's runs on such a copy.
+        // Users' scheduled events must not run on this temporary copy.
         parameters.insert(String::from("event_scheduler"), String::from("OFF"));
         let config = MysqlConfig {
             listen: self.listen_address(None)?,

@@ -38,12 +38,13 @@ impl Member {
         if assignment.instance().program() == Program::Mysql
             && let Err(error) = undo_unanswered(&self.mysql_paths()?, to.address).await
         {
-            // It is made anew then, if it has anything to undo.
+            // If the copy does have transactions to undo, it is rebuilt later.
             tracing::warn!(instance = %assignment.id(), %error, "unacknowledged transactions could not be discarded: the server starts with its whole log");
         }
         match self.start_follower(assignment, Some(to.clone())).await {
             Err(StepError::Engine(error @ EngineError::ExitedEarly { .. })) => {
-                // Only rows can be undone. The primary has every acknowledged commit.
+                // Rebuild the copy: only row changes can be rolled back. That is safe, as the primary has every acknowledged
+                // commit.
                 tracing::warn!(instance = %assignment.id(), %error, "a copy cannot be resynchronized: it is rebuilt");
                 Ok(self.paths.remove_data()?)
             }
@@ -64,7 +65,7 @@ impl Member {
         let is_replica = facts.is_replica;
         if is_replica {
             server.allow_pausing().await?;
-            // Its own replicas are seeded from its data. It may be paused for that, and not respond.
+            // A replica takes snapshots too, to seed its own replicas. Its engine may be paused for that, and not respond.
             self.keep_snapshots(assignment).await?;
             if self.taking.is_some() {
                 return Ok(Progress::Steady);
@@ -76,7 +77,7 @@ impl Member {
         let is_paused = is_replica && self.record_pause(assignment, is_stopped).await?;
         self.watch_data(assignment).await;
         self.storage_full = self.follower_lacks_space(facts);
-        // After the state was read: a standby that has applied everything is not ready before this has been checked.
+        // Check for divergence after reading the state, so that a caught-up standby is never reported as ready unchecked.
         let renewal = self.reason_to_renew(assignment, server, is_replica).await?;
         let differs = renewal.is_some();
         let mut takeover = self
@@ -223,7 +224,7 @@ impl Member {
             .await
     }
 
-    /// How soon a standby could serve. Its users are told when that comes to be long.
+    /// Estimates how soon a standby could take over, and notifies users when that becomes slow.
     async fn watch_takeover(
         &mut self,
         assignment: &Assignment,
@@ -248,7 +249,7 @@ impl Member {
         Ok(takeover)
     }
 
-    /// Has the server follow its source where that is now. True while something is left to do for that.
+    /// Points the server at its source's current address. Returns true while that change is in progress.
     async fn keep_source(
         &mut self,
         assignment: &Assignment,
@@ -328,7 +329,7 @@ impl Member {
             MemberMarker::read(&self.paths)?.is_some_and(|m| m.role == MemberRole::Standby);
         apply_rest(server, APPLY_TIMEOUT).await?;
         if was_standby && cannot_apply(follow_state(server).await?) {
-            // It lacks commits that were acknowledged to clients.
+            // This standby lacks commits that were acknowledged to clients.
             let why = "it cannot apply what it has received: see its log";
             return Err(StepError::Host(why.to_owned()));
         }
@@ -351,7 +352,7 @@ impl Member {
     }
 }
 
-/// Whether it has received what it cannot apply.
+/// Whether the follower has received events that it cannot apply.
 fn cannot_apply(state: Option<FollowState>) -> bool {
     let trouble = state.and_then(|state| state.trouble);
     matches!(trouble, Some(Trouble::Applying(_)))

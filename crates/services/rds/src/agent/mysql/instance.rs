@@ -122,7 +122,7 @@ impl Member {
         server_id(&format!("{}/{node}/{epoch}", self.resource_id))
     }
 
-    /// The accounts and the first database of a new instance. Can be run again.
+    /// Creates the accounts and the first database of a new instance. Can be run again.
     pub(super) async fn make_mysql_accounts(
         &self,
         assignment: &Assignment,
@@ -168,10 +168,10 @@ impl Member {
         keep_external_source(server, &self.resource_id).await?;
         let has_copies = !assignment.replicas.is_empty()
             || assignment.instance().topology.followers().next().is_some();
-        // A restore applies the log as a follower does.
+        // Backups count as copies here, because a restore applies the binlog as a follower does.
         if has_copies || is_archived(assignment.instance()) {
             note_disabled_events(server).await?;
-            // A failed round would delay the next poll of the standby.
+            // Only log an error: a failed round would delay the next poll of the standby.
             if let Err(error) = self.tell_caveats(assignment, server).await {
                 tracing::warn!(instance = %assignment.id(), %error, "the log was not checked for statements that copies apply differently");
             }
@@ -198,7 +198,7 @@ impl Member {
         };
         self.data.logs_checked_at = Some(Instant::now());
         let archived_until = self.archived_until()?;
-        // A snapshot, or a chain of backups that is about to begin, may need any of them.
+        // Keep all binlogs while a snapshot, or a backup chain that is about to begin, may need them.
         if self.taking.is_some() || (is_archived(assignment.instance()) && archived_until.is_none())
         {
             return Ok(());
@@ -214,7 +214,7 @@ impl Member {
         Ok(())
     }
 
-    /// Has clients of a MySQL or MariaDB that leads read only, or write again. True when that is news.
+    /// Makes a MySQL or MariaDB primary read-only for clients, or writable again. Returns true if that changed.
     pub(crate) async fn keep_mysql_writes(
         &mut self,
         assignment: &Assignment,

@@ -44,7 +44,7 @@ struct Primary {
 #[derive(Default)]
 pub(crate) struct Mirroring {
     pull: Option<Pull>,
-    /// Of a folder that is no longer needed.
+    /// The task that removes a mirror's folder that is no longer needed.
     removal: Option<JoinHandle<()>>,
     /// Whether the last promotion kept the positions in the log.
     pub(crate) has_taken_over: bool,
@@ -53,7 +53,7 @@ pub(crate) struct Mirroring {
 /// The task that keeps a mirror up to date. It ends when this is dropped.
 struct Pull {
     primary: Primary,
-    /// Whether its first round is over, well or not.
+    /// Whether the task's first round has finished, successfully or not.
     has_tried: Arc<AtomicBool>,
     stop: DropGuard,
     task: JoinHandle<LogMirror>,
@@ -163,7 +163,7 @@ impl Member {
         let replaced = mirror.replace_log_of(server).await;
         self.kill_engine().await;
         replaced?;
-        // A client may have read on into a file that only the old primary has.
+        // Number new binlog files apart from the old primary's: a client may have read into a file that only the old primary has.
         let epoch = assignment.instance().topology.epoch;
         let zone = self.host.config.node.zone();
         number_log_apart(server.paths(), epoch, &zone)?;
@@ -190,7 +190,7 @@ impl Pull {
         }
     }
 
-    /// Returns when nothing writes into the mirror any more.
+    /// Stops the task, and returns the mirror once nothing writes to it any more.
     async fn end(self) -> LogMirror {
         drop(self.stop);
         self.task.await.expect("mirroring does not panic")

@@ -53,7 +53,7 @@ impl Member {
                     .topology
                     .is_promotable(&self.host.config.node) =>
             {
-                // It has protected the primary's commits so far. It stops acknowledging, so that the primary gives it up.
+                // The standby is still promotable. It stops acknowledging, so that the primary stops relying on it.
                 if let Some(server) = self.host.mysql_server(&self.resource_id) {
                     apply_received(&server).await?;
                 }
@@ -72,7 +72,7 @@ impl Member {
                 Ok(Progress::Done)
             }
             (SnapshotStatus::Failed, _) => {
-                // Another one is made once this is gone.
+                // Delete the failed seed snapshot, so that a new one is taken.
                 self.end_seed(&id).await?;
                 Err(StepError::Host(format!(
                     "the node of {} could not write its data to the archive: see that node's log",
@@ -90,7 +90,7 @@ impl Member {
             .unwrap_or_else(|| self.resource_id.clone())
     }
 
-    /// Lays down a seed, in the place of another copy where that is there.
+    /// Installs a follower's initial snapshot (its seed), replacing any existing copy.
     async fn begin_with(
         &mut self,
         assignment: &Assignment,

@@ -18,7 +18,7 @@ use crate::packs::Packing;
 pub(super) struct MysqlSource {
     server: Arc<RunningMysql>,
     to: CopyPlace,
-    /// None for a MariaDB whose tablespaces go straight into packs.
+    /// The means to pause the server for the copy; none for a MariaDB whose tablespaces stream straight into the archive.
     pausing: Option<Pausing>,
 }
 

@@ -21,7 +21,7 @@ impl Member {
         let host = self.postgres(assignment)?;
         let mut wanted = assignment.wanted()?;
         wanted.fit_to_host(host_memory_bytes(), assignment.group.as_ref());
-        // Jobs of users' are run by libraries.
+        // Load no libraries, because they would run users' scheduled jobs.
         wanted.settings.remove("shared_preload_libraries");
         let tools = PostgresTools::new(host.clone(), place.clone());
         let control = tools.controldata().await?;
@@ -42,7 +42,8 @@ impl Member {
     ) -> Result<PostgresConfig, StepError> {
         let (mut parameters, group) = self.later_parameters(instance, wanted)?;
         parameters.fit_to_host(host_memory_bytes(), group.as_ref());
-        // The earlier version's server has the memory. Users' jobs wait until this one serves.
+        // Use the default buffer size, because the old version's server still holds the memory. Users' jobs wait until the new
+        // server serves.
         parameters.settings.remove("shared_buffers");
         let jobs = (String::from("cron.launch_active_jobs"), String::from("off"));
         parameters.settings.extend([jobs]);

@@ -143,7 +143,7 @@ impl InstanceEngine for Postgres {
         _assignment: &Assignment,
         _place: &MemberPaths,
     ) -> Result<(), StepError> {
-        // It recovers as it starts.
+        // PostgreSQL needs no preparation: it recovers when it starts.
         Ok(())
     }
 
@@ -178,7 +178,7 @@ impl InstanceEngine for Postgres {
         member.prepare_place(place)?;
         let (server, config, _) = member.aside_postgres(assignment, place).await?;
         let running = server.start(config, None, START_TIMEOUT).await?;
-        // First, as the check changes the data.
+        // Compare the checksums first, because the integrity check changes the data.
         let comparison = running.compare(sums).await?;
         check_data(&running).await?;
         running.process().kill().await;

@@ -194,7 +194,7 @@ impl Member {
         })
     }
 
-    /// The copy that is there serves on.
+    /// Records that a fresh copy could not be made. The existing copy keeps serving.
     pub(super) fn note_no_copy(&mut self, assignment: &Assignment, error: &StepError) {
         tracing::warn!(instance = %assignment.id(), %error, "a fresh copy could not be made");
         self.tries.failed(error);
@@ -208,7 +208,7 @@ impl Member {
     ) -> Result<Progress, StepError> {
         self.tell_building(assignment).await?;
         let fresh = match self.fresh_copy(Some(&from.lineage)).await {
-            // That the source is away says nothing of this instance: it is copied when it is back.
+            // An unreachable source is no failure of this instance: the copy is retried when the source is back.
             Err(error) if !answers(from.address).await => return Err(StepError::Source(error)),
             fresh => fresh?,
         };
@@ -253,7 +253,7 @@ impl Member {
                 self.mark(assignment, &to.lineage, MemberRole::Standby)?;
             }
             RewindOutcome::Impossible(why) => {
-                // It is marked as half rewound: a fresh copy is made beside it.
+                // The data is marked as half rewound, so a fresh copy will be made beside it.
                 tracing::warn!(instance = %assignment.id(), why, "a copy cannot be rewound");
             }
         }

@@ -43,12 +43,12 @@ impl Drop for Growing {
 pub(crate) struct Tries {
     pause: Duration,
     rest_until: Option<Instant>,
-    /// Why the last one failed.
+    /// Why the last attempt to copy failed.
     pub(crate) trouble: Option<String>,
 }
 
 impl Tries {
-    /// Takes note of one that failed.
+    /// Records a failed attempt to copy.
     pub(crate) fn failed(&mut self, error: &StepError) {
         self.pause = (self.pause * 2).clamp(REST_MIN, REST_MAX);
         self.rest_until = Some(Instant::now() + self.pause);
@@ -104,7 +104,7 @@ impl Member {
         let paths = self.paths.prepare_fresh(&self.host.account)?;
         let mut upstream = self.upstream(assignment.instance(), from);
         if self.engine.is_some() {
-            // The running engine keeps asking for its slot; the copy gets one for the time being.
+            // The running engine keeps using its replication slot, so the copy gets a temporary one.
             upstream.slot = None;
         }
         let tools = PostgresTools::new(self.host.postgres(version)?, paths.clone());
@@ -137,8 +137,8 @@ impl Member {
         self.paths.discard_fresh()
     }
 
-    /// Replaces the present copy by the fresh one, which is whole. Not while the primary says that it may be promoted: then
-    /// the fresh one goes.
+    /// Replaces the present copy with the complete fresh one. If the standby is currently promotable, discards the fresh copy
+    /// instead.
     pub(crate) async fn take_fresh(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         // From here on no commit relies on the present copy.
         self.end_engine(StopMode::Fast).await;

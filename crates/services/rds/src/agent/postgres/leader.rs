@@ -90,7 +90,7 @@ impl Member {
         Ok(true)
     }
 
-    /// The roles and the first database of a new instance. Can be run again.
+    /// Creates the roles and the first database of a new instance. Can be run again.
     pub(crate) async fn make_roles(
         &self,
         assignment: &Assignment,
@@ -142,7 +142,8 @@ impl Member {
             let mut wanted = assignment.wanted_without(&self.starts.withheld.names(&digest))?;
             wanted.fit_to_host(host_memory_bytes(), assignment.group.as_ref());
             let mut config = server.config().await;
-            // A standby asks for the restart that takes lower limits in, once its primary has them.
+            // Only a read replica keeps its limits raised. A standby must report a pending restart, to take lower limits once its
+            // primary has them.
             let role = assignment
                 .instance()
                 .topology
@@ -233,7 +234,7 @@ pub(crate) async fn keep_slots(
 }
 
 impl Seen {
-    /// `head` is the end of the primary's log.
+    /// The standby's state as PostgreSQL reports it. `head` is the end of the primary's WAL.
     fn by_postgres(peer: Option<&ReplicationPeer>, head: WalPosition) -> Seen {
         let flushed = peer.and_then(|peer| peer.flush);
         let streams = peer.is_some_and(|peer| peer.state == "streaming");

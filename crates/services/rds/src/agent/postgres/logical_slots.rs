@@ -18,7 +18,7 @@ fn author(instance: &Instance, epoch: Epoch) -> String {
 }
 
 impl Member {
-    /// The primary's round.
+    /// Records the primary's logical replication slots, once per supervision round.
     pub(super) async fn record_logical_slots(
         &mut self,
         assignment: &Assignment,
@@ -36,7 +36,7 @@ impl Member {
         }
     }
 
-    /// A standby's round.
+    /// Makes a standby retain the WAL that the primary's logical replication slots need, once per supervision round.
     pub(super) async fn retain_for_logical_slots(
         &mut self,
         assignment: &Assignment,

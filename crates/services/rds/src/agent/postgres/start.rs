@@ -66,7 +66,7 @@ impl Member {
             engine.server.process().kill().await;
             return Err(e.into());
         }
-        // Each start may be with another C library: also one after a stop or for a minor version, where it serves on as before.
+        // Run the upkeep at every start: the C library may have changed, also after a stop or a minor upgrade.
         if leads && instance.credentials_applied.is_some() {
             keep_up_if_it_can(engine.server.as_ref(), assignment).await;
         }

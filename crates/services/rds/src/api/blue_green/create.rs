@@ -12,7 +12,7 @@ use crate::decide::upgrade::default_group;
 use crate::model::{Instance, id_of_cluster};
 use crate::offerings::{family_of, find_class, is_minor_upgrade};
 
-/// Leaves space for the suffix.
+/// The length limit of a blue side's identifiers, which leaves space for the green side's suffix.
 const NAME_CHARS_MAX: usize = 50;
 
 fn letters(count: usize) -> String {

@@ -68,7 +68,8 @@ async fn add_endpoint(
     .await
 }
 
-/// A replica or a reader keeps its own class and group, unless the request or the version needs others.
+/// Sets the class and parameter group of a green replica or reader. It keeps its own, unless the request or a major upgrade needs
+/// others.
 fn adapt(context: &Context<'_>, target: &Target, class: &mut String, group: &mut String) {
     if context.params.text("TargetDBInstanceClass").is_some() {
         class.clone_from(&target.class);

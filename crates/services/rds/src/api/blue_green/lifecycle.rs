@@ -13,7 +13,7 @@ fn refuse<T>(why: impl Into<String>) -> Result<T> {
     Err(RdsError::InvalidDeploymentState(why.into()))
 }
 
-/// `edit` returns the changes of further records.
+/// Changes the request's deployment. `edit` returns a transaction with any changes of other records.
 async fn change(context: &Context<'_>, edit: impl Fn(&mut Pair) -> Result<Txn> + Sync) -> Reply {
     retry(|| async {
         let pair = find(context, context.params.required(IDENTIFIER)?).await?;

@@ -197,7 +197,7 @@ impl Engines {
         let is_match = |version: &str| asked.is_none_or(|asked| matches_version(version, asked));
         let all = self.versions.iter();
         let fitting = all.filter(|((of, ..), (version, _))| *of == engine && is_match(version));
-        // Of equals the last one, which is the newest.
+        // Among equally suitable versions this picks the last, which is the newest.
         let best = fitting.max_by_key(|((_, program, _), (version, zones))| {
             let of_cluster =
                 (engine == ApiEngine::AuroraMysql).then(|| suits(*program, version, zones.len()));
@@ -254,9 +254,9 @@ impl Engines {
     }
 }
 
-/// How well a version suits a cluster of `aurora-mysql`; the greatest is the best. Its members are to replace each other, so the zones
-/// that have it come first: MySQL may be on a few hosts alone, beside the MariaDB that all have. Then comes MySQL itself, and of
-/// that the series next to 8.0, which AWS has.
+/// Ranks a version for an `aurora-mysql` cluster; greater is better. The number of zones that have it counts first, since members
+/// must replace each other, and MySQL may be on only a few hosts. Next, MySQL beats MariaDB. Last, the series closest to AWS's
+/// 8.0 wins.
 fn suits(program: Program, version: &str, zones: usize) -> (usize, Program, Reverse<Vec<u64>>) {
     let series = if is_stand_in(version) {
         Vec::new()

@@ -93,7 +93,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
         .into_result("GlobalClusters", |(_, element)| element))
 }
 
-/// The answer to a change. Other regions get it first, because clients go on there.
+/// Builds the response to a change, after sending the change to the other regions, which clients may call next.
 pub(super) async fn reply(context: &Context<'_>, id: &str, global: GlobalCluster) -> Reply {
     copies(context).spread(id).await?;
     Ok(vec![element(context, "GlobalCluster", id, global)?])
@@ -111,7 +111,7 @@ fn endpoint(
             cluster.global.as_ref()?.endpoint,
             cluster.endpoints.writer.port,
         )),
-        // Stacks read it before they create the first cluster.
+        // Report the endpoint's name even without members: CloudFormation stacks read it before they create the first cluster.
         None => context
             .region
             .ports

@@ -30,7 +30,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     let here = &context.region.name;
     migration::require_switchovers(context).await?;
     let global = retry(|| async {
-        // The name is not the key. Two requests for one name conflict on this record instead.
+        // Global clusters are not keyed by name, so concurrent requests for one name are made to conflict on this record.
         let mut txn = Txn::new().hold(context.list::<Host>().await?.first());
         require_free(context, &name).await?;
         let source = source(context).await?;

@@ -14,7 +14,7 @@ use crate::clusters::records;
 use crate::global::{GlobalCluster, GlobalMember, leave, member_of};
 use crate::offerings::matches_version;
 
-/// As at AWS: a primary and ten secondaries.
+/// The most clusters in a global cluster. As at AWS: a primary and ten secondaries.
 const MEMBERS_MAX: usize = 11;
 pub(super) const NO_MANAGED_PASSWORD: &str =
     "ManageMasterUserPassword isn't supported for global databases.";
@@ -47,7 +47,7 @@ pub(super) fn membership(
     })
 }
 
-/// The first member is the primary.
+/// Adds a region's cluster to a global cluster. The first member is the primary.
 pub(super) fn enroll(global: &mut GlobalCluster, region: &RegionName, name: &str) {
     if global.members.is_empty() {
         global.move_home(region);
@@ -130,7 +130,7 @@ pub(crate) async fn create_member(context: &Context<'_>) -> Reply {
             .fold(Txn::new(), |txn, it| txn.insert(&cluster.resource_id, it)))
     })
     .await;
-    // After an unknown outcome, the envoy removes a member that has no cluster.
+    // After an unknown outcome, a background task removes a member that has no cluster.
     if created
         .as_ref()
         .is_err_and(|error| !matches!(error, RdsError::Catalog(_)))
@@ -216,7 +216,7 @@ pub(crate) async fn remove(context: &Context<'_>) -> Reply {
         ));
     };
     match change(context, |global| strike(global, &region)).await {
-        // A secondary must get away from a lost primary. The home region learns of it when it is back.
+        // A secondary must be able to detach while its primary's region is lost. The home region learns of that when it is back.
         Err(RdsError::Catalog(_)) if region == context.region.name && region != read.home => {
             retry(|| async {
                 let Some(stored) = member_of(context.catalog().current_view().await?, &id)? else {

@@ -15,7 +15,7 @@ const TARGET: &str = "TargetDbClusterIdentifier";
 /// The target's time to catch up, during which the primary takes writes.
 const CATCH_UP_MS_MAX: u64 = 300_000;
 
-/// Without `AllowDataLoss`, a failover is a switchover.
+/// Starts a global cluster's switchover or failover. Without `AllowDataLoss`, a failover is a switchover.
 pub(crate) async fn switch(context: &Context<'_>) -> Reply {
     let allows_loss = context.request.action == "FailoverGlobalCluster"
         && context.params.flag("AllowDataLoss")?;

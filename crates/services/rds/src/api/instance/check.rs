@@ -22,7 +22,7 @@ pub(crate) fn license(params: &Params<'_>, engine_version: &str) -> Result<()> {
     }
 }
 
-/// The engine with this name, of instances of their own.
+/// Parses the engine name of a standalone DB instance.
 pub(crate) fn engine(name: &str) -> Result<ApiEngine> {
     let of_instances = |engine: &ApiEngine| !engine.is_clusters();
     ApiEngine::find(name).filter(of_instances).ok_or_else(|| {
@@ -35,7 +35,7 @@ pub(crate) fn engine(name: &str) -> Result<ApiEngine> {
     })
 }
 
-/// A number of gibibytes or operations.
+/// Reads a request parameter that counts gibibytes or I/O operations.
 pub(crate) fn amount(params: &Params<'_>, name: &str) -> Result<Option<u32>> {
     let Some(value) = params.integer(name)? else {
         return Ok(None);
@@ -49,7 +49,7 @@ pub(crate) fn iops(params: &Params<'_>) -> Result<Option<u32>> {
     Ok(amount(params, "Iops")?.filter(|iops| *iops > 0))
 }
 
-/// The port asked for.
+/// Reads and validates the requested port.
 pub(crate) fn port(params: &Params<'_>, name: &str) -> Result<Option<u16>> {
     let Some(value) = params.integer(name)? else {
         return Ok(None);
@@ -64,7 +64,7 @@ pub(crate) fn port(params: &Params<'_>, name: &str) -> Result<Option<u16>> {
     })
 }
 
-/// The master password.
+/// Validates the master password.
 pub(crate) fn password(text: &str) -> Result<()> {
     let invalid = |why: &str| {
         Err(RdsError::InvalidValue(format!(
@@ -89,7 +89,7 @@ pub(crate) fn password(text: &str) -> Result<()> {
     Ok(())
 }
 
-/// The master user's name.
+/// Validates the master user's name.
 pub(crate) fn master_username(program: Program, text: &str) -> Result<()> {
     let chars_max = program.traits().user_chars_max;
     if !is_sql_name(text) || text.len() > chars_max {
@@ -106,7 +106,7 @@ pub(crate) fn master_username(program: Program, text: &str) -> Result<()> {
     Ok(())
 }
 
-/// The name of the database made at creation.
+/// Validates the name of the initial database.
 pub(crate) fn db_name(program: Program, text: &str) -> Result<()> {
     if !is_sql_name(text) {
         return Err(RdsError::InvalidValue(String::from(
@@ -121,7 +121,7 @@ pub(crate) fn db_name(program: Program, text: &str) -> Result<()> {
     Ok(())
 }
 
-/// The zone asked for: one of the region's that the subnet group covers.
+/// Validates the requested zone, which must be in the region and covered by the subnet group.
 pub(crate) fn zone(context: &Context<'_>, group: &SubnetGroup, text: &str) -> Result<ZoneName> {
     let zones = &context.region.zones;
     let zone = zones

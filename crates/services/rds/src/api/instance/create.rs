@@ -39,7 +39,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     retry(|| insert(context, &id, &instance, with_secret())).await
 }
 
-/// Reads the fleet, and refuses an identifier that it has.
+/// Reads all instances and clusters, and refuses an identifier that is already in use.
 async fn fleet_without(context: &Context<'_>, id: &str) -> Result<Fleet> {
     let fleet = Fleet::read(context).await?;
     if fleet.is_taken(id) {
@@ -103,14 +103,14 @@ pub(crate) async fn insert(
     Ok(vec![shape::db_instance(context, &fleet, id, instance)])
 }
 
-/// Holds the groups that settings name.
+/// Rewrites the groups that the settings name unchanged, so that their concurrent deletion conflicts.
 async fn hold_groups(context: &Context<'_>, txn: Txn, settings: &Settings) -> Result<Txn> {
     let (_, _, subnets) = subnet_group::find(context, &settings.subnet_group).await?;
     let txn = option_group::hold(context, txn, settings.option_group.as_ref()).await?;
     hold_parameter_group(context, txn.hold(&subnets), &settings.parameter_group).await
 }
 
-/// Holds the parameter group of an instance or of a Multi-AZ DB cluster.
+/// Rewrites the parameter group of an instance or Multi-AZ DB cluster unchanged, so that its concurrent deletion conflicts.
 pub(crate) async fn hold_parameter_group(
     context: &Context<'_>,
     txn: Txn,
@@ -246,7 +246,7 @@ async fn place(context: &Context<'_>, engines: &Engines, engine_version: &str) -
     })
 }
 
-/// The master user of something new.
+/// The master user of a new instance or cluster.
 pub(crate) struct Master {
     pub(crate) username: String,
     pub(crate) verifier: PasswordVerifier,

@@ -42,7 +42,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
             "db-instance-id" => instance.id == id_of(context, value),
             "dbi-resource-id" => instance.record.resource_id.eq_ignore_ascii_case(value),
             "engine" => instance.record.settings.engine == value,
-            // No instance is part of a directory's domain.
+            // No instance belongs to a Directory Service domain.
             _ => false,
         })
     });

@@ -50,7 +50,8 @@ impl Fleet {
         })
     }
 
-    /// The status of an instance as users are told it. Whatever they may ask of an available one they may while it is backed up.
+    /// The instance's status as the API reports it. An instance that is backing up accepts all requests that an available one
+    /// does.
     pub(crate) fn reported_status(&self, instance: &Instance) -> &'static str {
         let is_backed_up = self
             .snapshots
@@ -105,7 +106,7 @@ impl Fleet {
         found
     }
 
-    /// The sources that stand above an instance, its own first.
+    /// The chain of an instance's replication sources, nearest first.
     pub(crate) fn sources_of<'f>(&'f self, id: &str) -> Vec<&'f str> {
         let mut sources = Vec::new();
         let mut at = self.instances.get(id);
@@ -163,7 +164,7 @@ impl Fleet {
             .map(|cluster| cluster.id.as_str())
     }
 
-    /// Refuses a change that such a cluster could not follow.
+    /// Refuses a change of an instance that has Aurora read replicas, which could not follow it.
     pub(crate) fn require_no_cluster_follows(&self, stored: &Stored<Instance>) -> Result<()> {
         self.clusters_following(&stored.record).next().map_or(Ok(()), |cluster| Err(RdsError::InvalidInstanceState(format!("DB cluster {cluster} is a read replica of DB instance {}: promote or delete it first.", stored.id))))
     }

@@ -115,7 +115,7 @@ pub(crate) async fn promote(context: &Context<'_>) -> Reply {
                 "DB Instance is not a read replica.",
             )));
         }
-        // One that waits for its source's upgrade may have outlived its source, and has all that it had.
+        // A replica that waits for its source's upgrade may be promoted: its source may be gone, and its data is intact.
         let waits = instance.status == Status::Upgrading
             && instance.upgrade.is_some()
             && instance.program().traits().replicates_pages;
@@ -134,7 +134,7 @@ pub(crate) async fn promote(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// Whether an instance can be rebooted or modified. One that is full or does not start is mended that way.
+/// Whether an instance can be rebooted or modified. That includes one that is full or does not start, as a change may fix it.
 pub(crate) fn takes_changes(status: Status) -> bool {
     matches!(
         status,

@@ -27,7 +27,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     let program = Program::of_version(&instance.settings.engine_version);
     let password = params.text("MasterUserPassword");
     password.map(check::password).transpose()?;
-    // Made once: each verifier has a salt of its own.
+    // Compute the password verifier only once, because each computation uses a new salt.
     let verifier = password.map(|password| program.verifier(password));
     let mut asked = asked(context)?;
     if let Some(port) = check::port(params, "DBPortNumber")? {
@@ -90,8 +90,7 @@ fn asked(context: &Context<'_>) -> Result<ModifyRequest> {
     })
 }
 
-/// Checks what refers to other records, replaces names by what they mean, and gives the conditions under which
-/// that stays true.
+/// Validates and resolves the request's references to other records, and returns the transaction conditions that keep them valid.
 async fn refer(
     context: &Context<'_>,
     fleet: &Fleet,
@@ -150,8 +149,8 @@ async fn refer(
     Ok(txn)
 }
 
-/// Replaces the version that is asked for by the one that it means. Answers that one where it is of another major version: the
-/// parameter group that is asked for is then for later, too.
+/// Resolves the requested version to an installed one. Returns it if it is a major upgrade; the requested parameter group then
+/// applies after the upgrade.
 async fn take_version(
     context: &Context<'_>,
     fleet: &Fleet,

@@ -25,7 +25,7 @@ pub(super) struct ModifyRequest {
     pub(super) max_allocated_storage_gib: Option<u32>,
     pub(super) multi_az: Option<bool>,
     pub(super) engine_version: Option<String>,
-    /// The version that users see from now on in place of the one in force, when that is the one above.
+    /// The version to report to users from now on, when `engine_version` is the one already running.
     pub(super) version_asked: Option<String>,
     pub(super) allow_major: bool,
     pub(super) verifier: Option<PasswordVerifier>,
@@ -35,10 +35,10 @@ pub(super) struct ModifyRequest {
     pub(super) parameter_group: Option<String>,
     /// The parameter group that comes with `engine_version`, where that is of another major version.
     pub(super) next_group: Option<String>,
-    /// The option group from now on; none for the default one.
+    /// The new option group; none for the default one.
     pub(super) option_group: Option<String>,
     pub(super) subnet_group: Option<String>,
-    /// The secret from now on.
+    /// The master password's secret after this change.
     pub(super) master_secret: Option<String>,
 }
 
@@ -80,7 +80,8 @@ impl ModifyRequest {
         Ok(())
     }
 
-    /// Switching backups on or off waits. Another number of days does not.
+    /// Changes the backup retention. Switching backups on or off becomes a pending change; another number of days applies at
+    /// once.
     fn change_retention(&self, before: u32, instance: &mut Instance) {
         if !self.names_retention {
             return;
@@ -125,7 +126,8 @@ impl ModifyRequest {
         }
     }
 
-    /// The upper size takes effect at once. Type and IOPS need no work, so they do too unless they wait for the window.
+    /// Applies storage changes. The autoscaling maximum takes effect at once. Type and IOPS need no work, so they do too unless
+    /// they wait for the window.
     fn change_storage(&self, instance: &mut Instance) -> Result<()> {
         let settings = &mut instance.settings;
         let pending = &mut instance.pending;

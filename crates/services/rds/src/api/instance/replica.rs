@@ -46,7 +46,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         if instance.source.as_ref() != Some(&source.id) {
             return Err(conflict::<Instance>(&source.id));
         }
-        // Two replicas that are made at once then count each other.
+        // Rewrite the source's record, so that concurrent creations of replicas conflict and recount them.
         insert(context, &id, &instance, Txn::new().hold(source)).await
     })
     .await
@@ -62,7 +62,7 @@ fn source<'f>(context: &Context<'_>, fleet: &'f Fleet) -> Result<&'f Stored<Inst
     found.ok_or_else(|| RdsError::ClusterNotFound(cluster.to_owned()))
 }
 
-/// A replica of an instance in another region. That region learns of it at the envoy's first visit.
+/// Creates a replica of an instance in another region. That region learns of it when this region first polls it.
 async fn create_of_far(context: &Context<'_>, id: &str, far: Far) -> Reply {
     let (following, replicas) = far.follow(context, Purpose::Replica).await?;
     check_count(&following.name, replicas)?;
@@ -140,7 +140,7 @@ async fn settings(context: &Context<'_>, source: &Instance) -> Result<Settings> 
     }
     let mut settings = derived_settings(context, &source.settings).await?;
     if source.cluster.is_some() && params.text("DBParameterGroupName").is_none() {
-        // The cluster's own is of another kind.
+        // Use the default group: the source cluster's is a cluster parameter group, which an instance cannot use.
         settings.parameter_group = default_group(&settings.engine, &settings.engine_version);
     }
     let engines = Engines::read(context).await?;

@@ -30,7 +30,8 @@ pub(crate) fn db_instance(
     if context.of_cluster {
         return multi_az::db_cluster(context, fleet, id, instance);
     }
-    // AWS has no time until an instance is created. Released versions show one, but they made no replicas across regions.
+    // AWS reports no creation time while an instance is being created. Earlier releases did, so it is omitted only for
+    // cross-region replicas.
     let is_far = instance
         .source
         .as_ref()
@@ -89,7 +90,7 @@ fn with_place(
     let standby_zone = standby
         .filter(|_| settings.multi_az)
         .map(|(node, _)| node.zone());
-    // The endpoint is told once something has served behind it.
+    // The endpoint is reported only once the instance has served.
     let endpoint = topology.serving.map(|_| {
         let at = instance.endpoint;
         Element::new("Endpoint")
@@ -167,7 +168,7 @@ fn replication_status(fleet: &Fleet, instance: &Instance) -> Option<(bool, &'sta
     })
 }
 
-/// The DB instances of a cluster have its parameter group too.
+/// A DB instance's `ParameterApplyStatus`. For a cluster's instance, that also covers the cluster's parameter group.
 fn apply_status(
     context: &Context<'_>,
     fleet: &Fleet,

@@ -48,7 +48,7 @@ impl StorageType {
         }
     }
 
-    /// Whether Multi-AZ DB clusters have it.
+    /// Whether Multi-AZ DB clusters support this storage type.
     pub(crate) fn is_for_clusters(self) -> bool {
         matches!(self, StorageType::Gp3 | StorageType::Io1 | StorageType::Io2)
     }
@@ -72,7 +72,7 @@ impl StorageType {
     }
 }
 
-/// Accepted, although it is less than AWS documents.
+/// The smallest accepted gp2 size, which is less than AWS documents.
 const GP2_GIB_MIN: u32 = 5;
 
 /// The storage that a request asks for, merged with the present storage.
@@ -85,8 +85,8 @@ pub(crate) struct Storage {
 }
 
 impl Storage {
-    /// Checks the figures together. Gives what is kept: gp3's own IOPS where none are asked for, and no upper
-    /// size where it equals the size (which is how clients turn growth off).
+    /// Validates size, type and IOPS together. Fills in gp3's default IOPS, and drops a maximum that equals the size, which is
+    /// how clients turn autoscaling off.
     pub(crate) fn checked(mut self) -> Result<Storage> {
         let kind = self.kind.as_str();
         let (min, max) = self.kind.size_gib();

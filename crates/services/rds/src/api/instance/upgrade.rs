@@ -18,7 +18,7 @@ const NEEDS_FLAG: &str =
 
 /// A version that an instance or a cluster is to get.
 pub(crate) struct Target {
-    /// One that a host has.
+    /// The target version, which some host has installed.
     pub(crate) version: String,
     /// The version that users see in its place.
     pub(crate) told: Option<String>,
@@ -49,7 +49,7 @@ pub(crate) fn target(
             .into_iter()
             .flat_map(|engine| engines.versions(engine))
     };
-    // Another minor version of the present series is one that a host has: what stands for it was told before.
+    // Only a major upgrade may resolve to a stand-in. A minor upgrade needs exactly that version on some host.
     let is_match = |version: &&str| is_major && matches_version(version, asked);
     let found = present().find(|version| *version == asked);
     let found = found

@@ -106,7 +106,7 @@ const AURORA: &[Row] = &[
 const MULTI_AZ: &[Row] = &[
     class("DBClusterInstanceClass"),
     refused(&["DBInstanceParameterGroupName"], "M", "use DBClusterParameterGroupName"),
-    // Its DB instances always go with it.
+    // The cluster's DB instances are always deleted with it.
     moot(&["DeleteDBInstances"], "D"),
     refused(&["EnableHttpEndpoint"], "CM", "only Aurora has the Data API, so connect with a driver").shown_as("HttpEndpointEnabled"),
     refused(&["GlobalClusterIdentifier"], "C", "only Aurora has global databases"),

@@ -32,7 +32,7 @@ pub(super) const ROWS: &[Row] = &[
     class("DBInstanceClass"),
     acted(&["DBInstanceIdentifier"], "CMRSDLOBAZ"),
     acted(&["DBName"], "C").shown(),
-    // AWS uses it in a restore for Oracle and SQL Server alone.
+    // AWS uses this parameter in a restore for Oracle and SQL Server alone.
     moot(&["DBName"], "SP"),
     acted(&["DBParameterGroupName", "DBSubnetGroupName", "LicenseModel", "OptionGroupName"], SETS),
     acted(&["DBPortNumber", "NewDBInstanceIdentifier"], "M"),
@@ -41,7 +41,7 @@ pub(super) const ROWS: &[Row] = &[
     refused(&["DedicatedLogVolume"], SETS, "the log is on the node's disk, so leave it out").shown(),
     recorded(&["DetachFromDBCapacityReservation"], "Z"),
     refused(&["DisableDomain", "DomainDnsIps", "DomainFqdn"], SETS, "directories are not offered, so use passwords or IAM authentication"),
-    // They qualify parameters that are refused, or ask for the only state that there is.
+    // These parameters only qualify refused ones, or request the only supported state.
     moot(&["DomainAuthSecretArn", "DomainOu", "ResumeFullAutomationModeMinutes", "UseDefaultProcessorFeatures"], SETS),
     refused(&["EnableCustomerOwnedIp"], SETS, "Outposts are not offered, so leave it out").shown_as("CustomerOwnedIpEnabled"),
     acted(&["ForceFailover"], "B"),
@@ -51,7 +51,7 @@ pub(super) const ROWS: &[Row] = &[
     refused(&["NcharCharacterSetName", "TdeCredentialArn", "TdeCredentialPassword"], SETS, "it is for Oracle, so leave it out"),
     acted(&["Port"], "CRSP"),
     refused(&["ProcessorFeatures"], SETS, "choose another DBInstanceClass"),
-    // AWS uses it for the instances of Aurora alone.
+    // AWS uses this parameter for the instances of Aurora alone.
     moot(&["PromotionTier"], "CM"),
     only("ReplicaMode", "MR", &["open-read-only"], "every replica serves reads"),
     acted(&["RestoreTime", "SourceDBInstanceAutomatedBackupsArn", "SourceDbiResourceId", "TargetDBInstanceIdentifier"], "P"),

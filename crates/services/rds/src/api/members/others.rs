@@ -23,7 +23,7 @@ pub static OTHERS: [Table; 14] = [
         recorded(&["AttributeName", "ValuesToAdd", "ValuesToRemove"], "Aa"),
         // There is one account: it has all snapshots, and the option group of each.
         moot(&["IncludePublic", "IncludeShared"], "Ll"), moot(&["CopyOptionGroup", "TagSpecifications"], "Y"),
-        // The source's ARN names its region, and the link proves who asks.
+        // The source's ARN names its region, and the link between regions authenticates the request.
         acted(&["KmsKeyId"], "Yy"), moot(&["PreSignedUrl", "SourceRegion"], "Yy"),
         refused(&["SnapshotAvailabilityZone", "TargetCustomAvailabilityZone"], "Y", "snapshots are in the region's archive, so leave it out"),
         only("SnapshotTarget", "Y", &["region"], "snapshots are in the region's archive"),
@@ -124,7 +124,7 @@ pub static OTHERS: [Table; 14] = [
         ], "M"),
         acted(&["DatabaseName", "Engine", "SourceDBClusterIdentifier", "StorageEncrypted", "Tags"], "C"), recorded(&["EngineLifecycleSupport"], "C"),
         acted(&["DbClusterIdentifier"], "R"), acted(&["TargetDbClusterIdentifier"], "SF"), acted(&["AllowDataLoss", "Switchover"], "F"),
-        // Another version is refused.
+        // This flag has no effect, because a version change is refused.
         moot(&["AllowMajorVersionUpgrade"], "M"),
     ]]),
     Table::new("the Data API", &[('E', "EnableHttpEndpoint"), ('E', "DisableHttpEndpoint")], &[&[acted(&["ResourceArn"], "E")]]),

@@ -58,7 +58,7 @@ pub(super) const ROWS: &[Row] = &[
     only("NetworkType", SETS, &["IPV4"], "endpoints have IPv4 addresses").shown(),
     recorded(&["PerformanceInsightsKMSKeyId"], SETS).shown(),
     acted(&["PerformanceInsightsRetentionPeriod"], SETS).shown(),
-    // The source's ARN names its region, and the link proves who asks.
+    // The source's ARN names its region, and the link between regions authenticates the request.
     moot(&["PreSignedUrl", "SourceRegion"], "CR"),
     acted(&["PreferredBackupWindow"], "CMSPO").shown(),
     acted(&["PreferredMaintenanceWindow"], "CM").shown(),

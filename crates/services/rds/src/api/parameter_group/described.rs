@@ -66,7 +66,7 @@ async fn find_or_ask(
     let Some(why) = &inquiry.record.failure else {
         return Ok(None);
     };
-    // The next request asks again.
+    // Remove the failed inquiry, so that the next request starts a new one.
     context.commit(Txn::new().remove(&inquiry)).await?;
     Err(RdsError::InsufficientCapacity(format!(
         "The parameters of {} {} are not known. {why}",

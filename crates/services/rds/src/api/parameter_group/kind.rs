@@ -9,11 +9,11 @@ use crate::model::ParameterGroup;
 
 /// DB parameter groups, or DB cluster parameter groups.
 pub(crate) trait GroupKind: Record {
-    /// The element that shows one.
+    /// The name of the XML element for one group.
     const ELEMENT: &'static str;
-    /// The element of a list of them.
+    /// The name of the XML element for a list of groups.
     const LIST: &'static str;
-    /// The field that names one, in requests and answers.
+    /// The field that names a group, in requests and answers.
     const NAME: &'static str;
     /// The field with its ARN.
     const ARN: &'static str;
@@ -33,7 +33,7 @@ pub(crate) trait GroupKind: Record {
     /// The families that hosts can run.
     fn families(engines: &Engines) -> Vec<String>;
 
-    /// There is no group of that name.
+    /// The error for a group that does not exist.
     fn not_found(name: &str) -> RdsError;
 
     /// Why a group cannot be deleted, if something uses it.

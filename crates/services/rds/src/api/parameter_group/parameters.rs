@@ -22,7 +22,7 @@ const SOURCES: [&str; 3] = ["user", "system", "engine-default"];
 /// One parameter with its value in a group.
 struct Parameter<'a> {
     name: &'a str,
-    /// None for one that only AWS has.
+    /// The parameter's specification; none for a parameter that only AWS has.
     spec: Option<&'a ParameterSpec>,
     rule: Rule,
     value: Option<String>,

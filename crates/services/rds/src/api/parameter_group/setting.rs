@@ -54,7 +54,7 @@ impl FamilySpecs {
             Rule::Pinned(pinned, _) if value::is_same(pinned, value) => None,
             Rule::Pinned(pinned, why) => ignored(&format!("it stays {pinned}, because {why}")),
             Rule::Recorded(why) => ignored(why),
-            // AWS's default, which says what holds without the parameter.
+            // This is AWS's default value, which describes the behaviour without the parameter.
             _ if name == "read_only" && value == "{TrueIfReplica}" => {
                 ignored("replicas are read-only without it")
             }
@@ -96,7 +96,7 @@ impl FamilySpecs {
         Some(Ignored { why, instead: None })
     }
 
-    /// A server does not start with a library that its host lacks.
+    /// Drops the preload libraries that hosts lack from a value, because a server would not start with them.
     fn without_missing_libraries(&self, value: &str) -> Option<Ignored> {
         let mut loaded = Vec::new();
         let mut reasons = Vec::new();

@@ -22,7 +22,7 @@ pub(super) const PRELOAD_PARAMETERS: [&str; 2] =
 pub(super) struct FamilySpecs {
     /// The newest version of the family.
     pub(super) version: String,
-    /// By their names in lower case.
+    /// The parameters' specifications, by lower-case name.
     pub(super) specs: BTreeMap<String, ParameterSpec>,
     /// The zones whose hosts lack a library.
     pub(super) missing_libraries: BTreeMap<String, BTreeSet<ZoneName>>,
@@ -104,7 +104,7 @@ impl FamilySpecs {
     }
 }
 
-/// A family that two programs serve takes what either one takes.
+/// Merges two specifications of a parameter: a family that two programs serve accepts the values of either.
 fn widen(spec: &mut ParameterSpec, other: ParameterSpec) {
     if other.context == ParameterContext::Reload {
         spec.context = ParameterContext::Reload;

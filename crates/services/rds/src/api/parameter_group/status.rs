@@ -43,7 +43,8 @@ pub(crate) fn member_status(
     )
 }
 
-/// None for a default group. One that cannot be read has another digest than the engine's, so it is not shown as in sync.
+/// Reads a parameter group; none for a default group. One that cannot be read has another digest than the engine's, so it is not
+/// shown as in sync.
 fn group<G: Record>(context: &Context<'_>, name: &str) -> Option<G> {
     let read = context.catalog().view().read::<G>(name);
     let read = read.inspect_err(
@@ -52,7 +53,7 @@ fn group<G: Record>(context: &Context<'_>, name: &str) -> Option<G> {
     read.ok().flatten().map(|stored| stored.record)
 }
 
-/// `wanted` is the digest of the parameters that are asked for; none if a formula has no value.
+/// Computes `ParameterApplyStatus`. `wanted` is the digest of the parameters that are asked for; none if a formula has no value.
 fn status(
     applied: &ParametersApplied,
     wanted: Option<String>,
@@ -60,7 +61,7 @@ fn status(
 ) -> &'static str {
     match wanted {
         None => "failed-to-apply",
-        // Its first start takes them all.
+        // An engine that has not started yet will get all parameters at its first start.
         _ if applied.digest.is_empty() => "in-sync",
         Some(wanted) if wanted != applied.digest && of_instance == Status::Stopped => {
             "pending-reboot"

@@ -31,7 +31,7 @@ pub(super) fn check(program: Program, spec: &ParameterSpec, value: &str) -> Resu
             ),
             "integer" => value.parse::<i128>().is_ok() && in_range(spec, value),
             "real" => in_range(spec, value),
-            // MySQL's configuration file would take these for its own.
+            // These characters have a special meaning in MySQL's option file.
             _ if program.traits().has_option_file && value.contains(['"', '\\']) => false,
             _ => is_text(spec, value),
         }
@@ -78,7 +78,7 @@ pub(super) fn is_same(one: &str, other: &str) -> bool {
     plain(one) == plain(other)
 }
 
-/// Every value is one line of bounded length.
+/// Checks that a value is a single line of bounded length.
 pub(super) fn check_line(name: &str, value: &str) -> Result<()> {
     if value.len() <= VALUE_CHARS_MAX && !value.chars().any(char::is_control) {
         return Ok(());

@@ -53,7 +53,8 @@ impl Facts {
         }
     }
 
-    /// Engine, name and encryption come from the resource or its source, where there is one.
+    /// The condition keys that the request implies. Engine, name and encryption come from the resource or its source, where there
+    /// is one.
     pub(super) fn asked(context: &Context<'_>, known: Option<Facts>) -> Result<Facts> {
         let action = context.request.action;
         let params = &context.params;

@@ -21,16 +21,16 @@ use crate::proxies::Proxy;
 
 const RESOURCES_MAX: usize = 16;
 
-/// The needs of one request, while they are gathered.
+/// The permissions that one request needs, while they are collected.
 struct Gathered<'a> {
     context: &'a Context<'a>,
     action: Op,
     depth: Depth,
     /// RDS's own actions, and the roles that it is passed.
     own: Vec<Need>,
-    /// The steps that it takes in other services.
+    /// The permissions for the calls that RDS makes to other services for this request.
     steps: Vec<Need>,
-    /// Of the first instance, cluster or snapshot that exists.
+    /// The condition keys of the first named instance, cluster or snapshot that exists.
     facts: Option<Facts>,
 }
 
@@ -180,7 +180,8 @@ impl Gathered<'_> {
         Ok(())
     }
 
-    /// The ARN that the request names needs an Allow. A Deny holds on both that of the backups and that of their source.
+    /// Adds the permissions on automated backups. The named ARN needs an Allow; a Deny applies on the backups' ARN and on their
+    /// source's.
     fn add_backups(&mut self, name: &str) -> Result<()> {
         let view = self.context.catalog().view();
         let Some(backups) = Backups::find(view, name)? else {
@@ -270,7 +271,7 @@ impl Gathered<'_> {
         Ok(())
     }
 
-    /// A new secondary copies the primary, and a switchover demotes it.
+    /// Adds the permissions on a global cluster and its primary. A new secondary copies the primary, and a switchover demotes it.
     async fn add_global(&mut self, name: &str) -> Result<()> {
         let context = self.context;
         let found = GlobalCluster::named(
@@ -320,7 +321,7 @@ impl Gathered<'_> {
         Ok(())
     }
 
-    /// Its region is asked only if the caller's policies may read tags.
+    /// Adds the permission on a global cluster's member. Its region is asked only if the caller's policies may read tags.
     async fn add_member(&mut self, name: &str) -> Result<()> {
         let arn = self.locate(Kind::Cluster, name)?;
         if arn.region == self.context.region.name {
@@ -337,7 +338,8 @@ impl Gathered<'_> {
         Ok(())
     }
 
-    /// A switchover renames both sides, and `DeleteTarget` deletes the green one. A Deny of these steps holds.
+    /// Adds the checks on a blue/green deployment's sides. A switchover renames both sides, and `DeleteTarget` deletes the green
+    /// one. A Deny of these steps holds.
     async fn add_sides(&mut self) -> Result<()> {
         let context = self.context;
         let (of_instance, of_cluster, changes_blue) = match self.action {
@@ -378,7 +380,8 @@ impl Gathered<'_> {
         Ok(())
     }
 
-    /// Source: "Permissions required for Secrets Manager integration" in the RDS guide.
+    /// Adds the permissions on KMS keys and on the managed secret. Source: "Permissions required for Secrets Manager integration"
+    /// in the RDS guide.
     fn add_keys_and_secret(&mut self) -> Result<()> {
         let context = self.context;
         let params = &self.context.params;

@@ -39,7 +39,7 @@ impl Resource {
         }
     }
 
-    /// A Multi-AZ DB cluster and its snapshots are kept as those of an instance.
+    /// Finds a resource in the view. A Multi-AZ DB cluster and its snapshots are kept as those of an instance.
     pub(super) fn find(
         view: &View,
         kind: Kind,
@@ -89,7 +89,7 @@ impl Resource {
         })
     }
 
-    /// The needs of a call that restores, copies or replicates it.
+    /// The KMS permissions needed to restore, copy or replicate this resource.
     pub(super) fn key_needs(&self, view: &View) -> Result<Vec<Need>, CatalogError> {
         VIA.source_needs(view, self.key.as_deref(), Via::ATTACH)
     }
@@ -97,18 +97,18 @@ impl Resource {
 
 /// The automated backups of one instance or cluster.
 pub(super) struct Backups {
-    /// The end of their ARN.
+    /// The last part of the backups' ARN.
     pub(super) own: String,
     /// The kind and name of their source, which may be deleted.
     pub(super) source: (Kind, String),
-    /// Where they were replicated from.
+    /// The region that the backups were replicated from, if any.
     pub(super) region: Option<RegionName>,
     pub(super) is_retained: bool,
     pub(super) resource: Resource,
 }
 
 impl Backups {
-    /// `name` is their ARN, or their source's resource id.
+    /// Finds automated backups by their ARN, or by their source's resource id.
     pub(super) fn find(view: &View, name: &str) -> Result<Option<Backups>, CatalogError> {
         let is_meant = |id: &str| {
             id.eq_ignore_ascii_case(name) || name.ends_with(&InstanceBackup::resource(id))

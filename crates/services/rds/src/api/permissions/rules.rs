@@ -95,7 +95,7 @@ pub(super) enum Use {
     Plain(Kind),
     /// Its data is restored, copied or replicated.
     Source(Kind),
-    /// It is created on the way, which needs this other action.
+    /// The resource is created as a side effect, which needs permission for this other action.
     Creates(Kind, Op),
     /// Automated backups, by their ARN or by a resource id.
     Backups,
@@ -107,7 +107,8 @@ pub(super) enum Use {
     Role,
 }
 
-/// Multi-AZ DB clusters use the handlers of instances. Those would read these request parameters in place of the authorized ones.
+/// Request parameters of DB instances that requests about clusters must not have. Multi-AZ DB clusters use the handlers of
+/// instances. Those would read these request parameters in place of the authorized ones.
 pub(super) const OF_INSTANCES: &[&str] = &[
     m::DBInstanceIdentifier,
     m::NewDBInstanceIdentifier,

@@ -11,7 +11,7 @@ use super::{endpoint, group, store};
 use crate::api::{Context, RdsError, Reply, Result, identifier, invalid};
 use crate::proxies::{EngineFamily, Proxy, ProxyAuth};
 
-/// Each has a thread in every gateway. AWS's default quota is 20.
+/// The most DB proxies in a region. Each has a thread in every gateway. AWS's default quota is 20.
 const PROXIES_MAX: usize = 200;
 pub(crate) const SECRETS_MAX: usize = 200;
 

@@ -29,7 +29,7 @@ pub(super) fn number(
     }
 }
 
-/// The first value is the default.
+/// Reads a request parameter that must be one of `values`; the first is the default.
 pub(super) fn choice<'a>(params: &Params<'a>, name: &str, values: &[&'a str]) -> Result<&'a str> {
     match params.text_or(name, values[0]) {
         value if values.contains(&value) => Ok(value),

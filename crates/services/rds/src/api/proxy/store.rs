@@ -18,7 +18,7 @@ pub(super) async fn find(context: &Context<'_>) -> Result<Stored<Proxy>> {
     }
 }
 
-/// That proxy, or all if the request names none.
+/// The proxy that the request names, or all proxies if it names none.
 pub(super) async fn select(context: &Context<'_>) -> Result<Vec<Stored<Proxy>>> {
     match context.params.text("DBProxyName") {
         Some(_) => Ok(vec![find(context).await?]),

@@ -58,7 +58,8 @@ pub(crate) async fn copy(context: &Context<'_>) -> Reply {
         );
         let txn = txn.insert(&id, &snapshot).put(&event_id, &event);
         context.commit(txn).await?;
-        // As at AWS. Descriptions never say `pending`, because Terraform fails on that word.
+        // Only the response to a cross-region copy says `pending`, as at AWS. Descriptions never do, because Terraform fails on
+        // that word.
         let status = if is_far {
             "pending"
         } else {

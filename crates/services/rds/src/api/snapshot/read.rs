@@ -22,7 +22,7 @@ pub(super) fn id_of(context: &Context<'_>, name: &str) -> String {
 pub(crate) async fn find(context: &Context<'_>, name: &str) -> Result<Stored<Snapshot>> {
     let mut stored: Option<Stored<Snapshot>> = context.read(&id_of(context, name)).await?;
     if stored.is_none() && context.of_cluster {
-        // Of an instance: a Multi-AZ DB cluster can begin with it.
+        // Also look for an instance's snapshot, from which a Multi-AZ DB cluster can be restored.
         stored = context
             .read(&id_of_kind(context, "snapshot:", name))
             .await?;

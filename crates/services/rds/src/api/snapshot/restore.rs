@@ -104,11 +104,11 @@ pub(super) async fn settings(context: &Context<'_>, source: &Settings) -> Result
     }
     let mut settings = derived_settings(context, source).await?;
     if params.text("DBParameterGroupName").is_none() {
-        // As at AWS, unless another one is named.
+        // As at AWS, a restore gets the default parameter group unless the request names one.
         settings.parameter_group = default_group(&source.engine, current);
     }
     window::change(context, &mut settings)?;
-    // A snapshot has no upper size.
+    // A snapshot does not carry its source's storage autoscaling maximum.
     if params.text("MaxAllocatedStorage").is_none() {
         settings.max_allocated_storage_gib = None;
     }

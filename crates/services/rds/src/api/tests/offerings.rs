@@ -16,7 +16,7 @@ async fn versions_are_those_that_hosts_have() {
         answer.texts("DBEngineVersions/DBEngineVersion/EngineVersion"),
         ["15.17", "15.18", "16.9"]
     );
-    // Of 15.17 two, of 15.18 one.
+    // Version 15.17 has two upgrade targets, and 15.18 has one.
     assert_eq!(
         answer.texts("UpgradeTarget/EngineVersion"),
         ["15.18", "16.9", "16.9"]

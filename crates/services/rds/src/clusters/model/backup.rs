@@ -52,7 +52,7 @@ impl ClusterBackup {
         format!("rds/cluster-backup/{resource_id}")
     }
 
-    /// The chain that goes on.
+    /// The log chain that is still being extended, if any.
     #[must_use]
     pub fn open_chain(&self) -> Option<&LogChain> {
         quorate_backup::open_chain(&self.chains)

@@ -112,10 +112,10 @@ pub struct Cluster {
 /// Where a cluster's endpoints are, each for the life of the endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterEndpoints {
-    /// Of the cluster endpoint, which leads to the writer.
+    /// The address of the cluster endpoint, which leads to the writer.
     #[serde(rename = "writer_port")]
     pub writer: EndpointAddress,
-    /// Of the reader endpoint.
+    /// The address of the reader endpoint.
     #[serde(rename = "reader_port")]
     pub reader: EndpointAddress,
     /// Custom endpoints, by DB cluster endpoint identifier.
@@ -213,7 +213,7 @@ impl Cluster {
         }
     }
 
-    /// `DbClusterResourceId`. Users' policies name it, so it outlives the volume.
+    /// `DbClusterResourceId`. Users' policies name it, so it stays the same when the volume is replaced.
     pub fn public_id(&self) -> &str {
         self.first_resource_id.as_ref().unwrap_or(&self.resource_id)
     }
@@ -223,7 +223,7 @@ impl Cluster {
         self.writer_runs() && self.global.as_ref().is_some_and(|own| own.is_streaming)
     }
 
-    /// Set while its global cluster has it neither take writes nor follow.
+    /// The writer's demotion state, while its global cluster lets it neither take writes nor replicate.
     pub fn demotion(&self) -> Option<&Demotion> {
         self.global.as_ref()?.demotion.as_ref()
     }
@@ -277,7 +277,7 @@ impl Cluster {
             )
     }
 
-    /// Whether the volume was filled from elsewhere, and no writer has made what it holds the cluster's own since.
+    /// Whether the volume holds restored or cloned files that no writer of this cluster has adopted yet.
     #[must_use]
     pub fn holds_files_of_source(&self) -> bool {
         self.credentials_applied.as_deref() == Some(CREDENTIALS_OF_SOURCE)

@@ -16,9 +16,9 @@ pub struct CustomEndpoint {
     pub resource_id: String,
     /// When it was made.
     pub created_at: UnixMillis,
-    /// Which members it may lead to.
+    /// Which kind of members the endpoint may route to.
     pub kind: CustomEndpointKind,
-    /// Which of them it does lead to.
+    /// The members that the endpoint includes or excludes.
     pub members: CustomEndpointMembers,
     /// Where clients reach it, for its life.
     #[serde(rename = "port")]

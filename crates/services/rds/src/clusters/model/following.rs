@@ -13,9 +13,9 @@ use crate::model::Contact;
 pub struct ClusterFollowing {
     /// The source's region.
     pub region: RegionName,
-    /// The source's record, as of the last visit.
+    /// The source's record, as of the last poll of its region.
     pub source: Cluster,
-    /// Whether it can be followed.
+    /// Whether the source can currently be replicated from.
     pub contact: Contact,
 }
 

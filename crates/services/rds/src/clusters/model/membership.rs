@@ -20,7 +20,7 @@ pub struct Membership {
     pub copied_at: UnixMillis,
     /// The global writer endpoint in this region.
     pub endpoint: EndpointAddress,
-    /// That endpoint's targets while the primary is in another region.
+    /// The global writer endpoint's targets while the primary is in another region.
     pub primary: Vec<SocketAddr>,
     /// Set while the writer must neither take writes nor follow.
     pub demotion: Option<Demotion>,
@@ -42,16 +42,16 @@ pub struct Lineage {
 /// How far a writer is demoted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Demotion {
-    /// It may still take writes.
+    /// The demotion is requested, but the writer may still take writes.
     Due,
-    /// Its log ends here.
+    /// The writer is demoted, and its log ends at this position.
     At(Position),
 }
 
 /// A new copy of the primary.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rebuild {
-    /// Of the new volume.
+    /// The resource id of the new volume.
     pub resource_id: String,
     /// The primary's region.
     pub source: RegionName,
@@ -59,12 +59,12 @@ pub struct Rebuild {
     pub history: Lineage,
     /// When it began.
     pub since: UnixMillis,
-    /// The snapshot that must have the old volume first.
+    /// The snapshot that must preserve the old volume before it is replaced.
     pub snapshot: Option<String>,
 }
 
 impl Membership {
-    /// Whether one's log can continue the other's.
+    /// Whether both clusters belong to one history of writes, so that either's log can continue the other's.
     pub fn shares_history(&self, other: &Membership) -> bool {
         self.global == other.global && self.history == other.history
     }

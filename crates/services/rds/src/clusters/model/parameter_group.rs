@@ -6,8 +6,8 @@ use quorate_control::Record;
 
 use crate::model::ParameterGroup;
 
-/// A DB cluster parameter group: the same as a DB parameter group, of a cluster's family. A member's DB parameter group goes
-/// before it.
+/// A DB cluster parameter group: the same as a DB parameter group, of a cluster's family. A member's DB parameter group takes
+/// precedence over it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterParameterGroup(pub ParameterGroup);
 

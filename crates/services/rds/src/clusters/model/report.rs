@@ -19,7 +19,7 @@ pub fn few_segments(group: GroupIndex) -> String {
 pub struct AuroraMemberReport {
     /// The state of the mount and the engine.
     pub engine: AuroraEngineState,
-    /// The cluster's epoch at which they run.
+    /// The cluster's epoch at which the mount and the engine run.
     pub epoch: Epoch,
     /// For the writer: that mount or engine ended, and that this node does not open the volume at `epoch` again. The
     /// controller answers with another writer, or with the next epoch.
@@ -64,11 +64,11 @@ pub struct VolumeReport {
 pub struct SegmentReport {
     /// Its protection group.
     pub group: GroupIndex,
-    /// Which copy.
+    /// The segment's copy number in its group.
     pub copy: u32,
-    /// The membership that it goes by.
+    /// The membership epoch that the segment uses.
     pub membership: MembershipEpoch,
-    /// Up to where it has every record of its group.
+    /// The segment complete LSN, up to which the segment has every record of its group.
     pub scl: Lsn,
     /// Bytes of its pages and of records that are not in pages yet, without the pages that it shares with the segment that it
     /// was forked from.
@@ -93,7 +93,7 @@ pub enum SegmentHealth {
     Filling,
     /// Lost something to damage and takes it from its peers again.
     Repairing,
-    /// Was made on its node and is not there any more: a copy with another number is to take its place.
+    /// The segment was created on its node but is gone. A copy with a new number must replace it.
     Lost,
 }
 
@@ -111,11 +111,11 @@ pub struct Progress {
 pub struct WriterReport {
     /// The epoch at which it writes.
     pub epoch: VolumeEpoch,
-    /// Up to where the volume is complete.
+    /// The volume complete LSN, up to which the log has no gaps.
     pub vcl: Lsn,
-    /// The last consistency point at or below it: what is acknowledged.
+    /// The volume durable LSN: the last consistency point at or below the complete LSN. Writes up to it are acknowledged.
     pub vdl: Lsn,
-    /// Groups whose second set has everything, with the membership that the writer counts by.
+    /// The groups whose replacement segment has caught up, each with the membership epoch that the writer uses.
     #[serde(default)]
     pub filled: Vec<(GroupIndex, MembershipEpoch)>,
     /// The last record, acknowledged or not.

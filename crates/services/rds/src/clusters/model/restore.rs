@@ -11,7 +11,7 @@ use crate::clusters::model::{Attempt, LogRun, SnapshotImage};
 pub struct ClusterRestore {
     /// The source of the data.
     pub from: RestoreSource,
-    /// Whether that holds an engine's files.
+    /// Whether the source holds an engine's files.
     pub holds_files: bool,
     /// Bytes of a page, which the volume takes over.
     pub page_bytes: u32,
@@ -35,7 +35,7 @@ pub enum RestoreSource {
     },
     /// Another cluster's volume, as it is when the copy is made.
     Cluster {
-        /// Its identifier, when it was asked for.
+        /// The source cluster's identifier when the restore was requested.
         id: String,
         /// Its `resource_id`.
         resource_id: String,
@@ -45,7 +45,7 @@ pub enum RestoreSource {
     },
     /// A point in time in the archived backups of another cluster, which may be deleted.
     Time {
-        /// Its identifier, when it was asked for.
+        /// The source cluster's identifier when the restore was requested.
         id: String,
         /// Its `resource_id`.
         resource_id: String,
@@ -55,9 +55,9 @@ pub enum RestoreSource {
         base: String,
         /// The base snapshot's image in the archive.
         image: SnapshotImage,
-        /// The log from there on, or from before it.
+        /// The archived log to apply, which starts at or before the base snapshot.
         runs: Vec<LogRun>,
-        /// Protection groups that it may need.
+        /// The number of protection groups that the restore may need.
         groups: u32,
     },
 }

@@ -16,10 +16,10 @@ pub const SERVERLESS_CLASS: &str = "db.serverless";
 pub struct Capacity(pub u16);
 
 impl Capacity {
-    /// The least that a running engine has.
+    /// The smallest capacity of a running engine.
     pub const STEP: Capacity = Capacity(1);
 
-    /// In AWS's units.
+    /// The capacity in Aurora capacity units.
     #[must_use]
     pub fn acus(self) -> f64 {
         f64::from(self.0) / 2.0
@@ -43,7 +43,7 @@ impl Capacity {
         self.memory_bytes() / 4
     }
 
-    /// A class of its size.
+    /// An instance class with this capacity's size.
     #[must_use]
     pub fn class(self) -> InstanceClass {
         InstanceClass {
@@ -57,9 +57,9 @@ impl Capacity {
 /// `ServerlessV2ScalingConfiguration`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scaling {
-    /// With 0, idle members pause.
+    /// The minimum capacity. With 0, idle members pause.
     pub min: Capacity,
-    /// At least `min`.
+    /// The maximum capacity, which is at least `min`.
     pub max: Capacity,
     /// `SecondsUntilAutoPause`.
     pub pause_after_s: u32,
@@ -76,9 +76,9 @@ impl Scaling {
 /// Where a member stands between idleness and its next connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Pause {
-    /// It gets no new connection. Its engine is stopped once the member's state says so.
+    /// The member gets no new connection. Its engine is stopped once the member's state says so.
     Paused,
-    /// It is needed again, and connections wait for it.
+    /// The member is resuming, and connections wait for it.
     Resuming,
 }
 

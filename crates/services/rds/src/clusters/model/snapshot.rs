@@ -20,7 +20,8 @@ use crate::model::{SnapshotStatus, Tag};
 /// A snapshot of a cluster. Id in the catalog: the DB cluster snapshot identifier, in lower case.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterSnapshot {
-    /// Names it for ever, as identifiers may be used again: `dbcluster-snapshot-…`. Its objects lie below it.
+    /// The snapshot's permanent id, unlike its reusable identifier: `dbcluster-snapshot-…`. It names the snapshot's archive
+    /// folder.
     pub resource_id: String,
     /// The cluster's identifier at the time; the cluster may be gone.
     pub cluster: String,
@@ -69,7 +70,7 @@ pub struct SnapshotImage {
     /// The LSN of the pages; none in snapshots that an earlier version took.
     #[serde(default)]
     pub lsn: Option<Lsn>,
-    /// By when that was complete.
+    /// A time by which the snapshot's LSN was complete.
     #[serde(default)]
     pub complete_at: Option<UnixMillis>,
 }

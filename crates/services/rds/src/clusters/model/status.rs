@@ -34,7 +34,7 @@ pub enum ClusterStatus {
     Starting,
     /// Everything is being removed.
     Deleting,
-    /// It could not be filled from what it was to begin with: it can only be deleted.
+    /// The cluster's restore has failed, so it can only be deleted.
     IncompatibleRestore,
 }
 

@@ -7,7 +7,7 @@ use quorate_base::{Epoch, NodeId, UnixMillis};
 /// One attempt at a transfer. The next attempt has the next number; an attempt that is over never goes on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
-    /// From 1.
+    /// The attempt's number, from 1.
     pub number: u32,
     /// The node whose agent does it.
     pub node: NodeId,
@@ -22,7 +22,7 @@ pub struct Attempt {
     pub run: Option<u64>,
     /// Why it failed, once it has.
     pub failure: Option<String>,
-    /// How much of the pages is copied, in hundredths.
+    /// The percentage of pages copied.
     pub percent: u8,
 }
 
@@ -42,7 +42,7 @@ impl Attempt {
         self.failure.is_none()
     }
 
-    /// Whether it is still this run's.
+    /// Whether the attempt still belongs to this run of the agent.
     #[must_use]
     pub fn is_of(&self, run: RunOf) -> bool {
         self.is_open() && self.number == run.number && self.run == Some(run.run)

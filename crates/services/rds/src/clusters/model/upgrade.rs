@@ -21,7 +21,7 @@ pub struct ClusterUpgrade {
 /// The state of a cluster's past and current major version upgrades.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterUpgrades {
-    /// The one under way. The settings have the earlier version until the data is the later one's.
+    /// The upgrade in progress. The settings keep the old version until the data is upgraded.
     pub present: Option<ClusterUpgrade>,
     /// The epoch with which the data last became that of another version.
     pub last: Option<Epoch>,
@@ -39,7 +39,7 @@ impl ClusterUpgrades {
             .map(|it| &it.major)
     }
 
-    /// Whether there never was one.
+    /// Whether the cluster has never had a major upgrade.
     #[must_use]
     pub fn is_none(&self) -> bool {
         *self == ClusterUpgrades::default()

@@ -42,7 +42,7 @@ pub struct VolumeOrigin {
     pub volume: String,
     /// The VDL of the source that this volume begins with.
     pub vdl: Lsn,
-    /// The view that holds it until all segments are made.
+    /// The id of the view that pins the source's pages until all segments are forked.
     pub view: u64,
     /// The groups, by their index.
     pub groups: Vec<OriginGroup>,
@@ -53,7 +53,7 @@ pub struct VolumeOrigin {
 pub struct OriginGroup {
     /// The source group's last record at or below the VDL.
     pub tail: Lsn,
-    /// The source's copy of each copy.
+    /// Maps each copy number to that of the source segment from which it is forked.
     pub copies: BTreeMap<u32, u32>,
 }
 
@@ -74,7 +74,7 @@ pub struct Group {
 /// Where one segment lies.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SegmentPlace {
-    /// Which copy.
+    /// The segment's copy number in its group.
     pub copy: u32,
     /// The node that holds it.
     pub node: NodeId,

@@ -24,7 +24,7 @@ pub fn archiver_attempt(
     })
 }
 
-/// A chain begins with this file. None when the run was superseded, or a chain goes on already.
+/// Starts a log chain with this file. None if the run was superseded, or a chain is already open.
 #[must_use]
 pub fn log_begun(
     backup: &ClusterBackup,
@@ -35,7 +35,7 @@ pub fn log_begun(
     changed(backup, run, |chains| begin_chain(chains, file, now))
 }
 
-/// The next file of the chain that goes on. None when the run was superseded, or the file does not follow.
+/// Appends a file to the open log chain. None if the run was superseded, or the file does not follow the last one.
 #[must_use]
 pub fn log_archived(
     backup: &ClusterBackup,
@@ -57,7 +57,7 @@ pub fn log_ended(backup: &ClusterBackup, run: RunOf, why: &str) -> Option<Cluste
     changed(backup, run, |chains| end_chain(chains, why))
 }
 
-/// The backup as `change` leaves its chains, if this run is at it and `change` says that it did something.
+/// Applies `change` to the backup's log chains. None if this run was superseded, or nothing changed.
 fn changed(
     backup: &ClusterBackup,
     run: RunOf,

@@ -165,7 +165,7 @@ pub fn endpoints(id: &str, cluster: &Cluster) -> BTreeMap<String, Endpoint> {
             .iter()
             .filter(|name| target(cluster, name).is_some());
         draining.extend(serving.filter_map(|name| cluster.members[*name].draining));
-        // Direct connections are cut all together, so none is made beside a server that is about to go.
+        // Direct connections can only be cut all together, so allow none while a server is draining.
         let direct = draining.is_empty();
         Endpoint {
             at,
@@ -198,7 +198,7 @@ pub fn endpoints(id: &str, cluster: &Cluster) -> BTreeMap<String, Endpoint> {
         .collect()
 }
 
-/// Where a member answers. A reader does so while another member takes over, too, with what the writer before had written.
+/// The address at which a member serves. A reader also serves during a failover, with the previous writer's data.
 fn target(cluster: &Cluster, name: &str) -> Option<SocketAddr> {
     let member = cluster.members.get(name)?;
     let answers = if cluster.is_writer(name) {

@@ -32,7 +32,7 @@ pub fn resumed_for_endpoint(id: &str, cluster: &Cluster, endpoint: &str) -> Opti
     resumed(cluster, |name| route.members.contains(&name))
 }
 
-/// A paused member's engine is about to stop. None if the member is needed again.
+/// Records that a paused member's engine is about to stop. None if the member is needed again.
 #[must_use]
 pub fn member_falls_asleep(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     let mut record = cluster.clone();
@@ -45,7 +45,7 @@ pub fn member_falls_asleep(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     Some(record)
 }
 
-/// Its engine and its mount have ended, whether or not it is needed again by now.
+/// Records that a paused member's engine and mount have stopped, even if the member is already needed again.
 #[must_use]
 pub fn member_sleeps(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     let mut record = cluster.clone();

@@ -14,18 +14,18 @@ pub(super) use lookup::{Rules, is_among};
 /// The fate of a parameter that a group sets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rule {
-    /// The engine gets it, even if it is free text.
+    /// The parameter is passed to the engine, even if it is free text.
     Open,
-    /// The engine gets it if it has these words: one of them, or with `true` several.
+    /// The parameter is passed to the engine if its value is one of these words, or with `true` a list of them.
     Words(&'static [&'static str], bool),
-    /// The engine gets it, also with these bounds or words, which only some engines of its family have. An engine that takes
-    /// another value instead reports that.
+    /// The parameter is passed to the engine, also with these bounds or words, which only some engines of its family have. An
+    /// engine that takes another value instead reports that.
     Also(&'static [&'static str]),
-    /// It is accepted, and the engine keeps this value, for this reason.
+    /// The parameter is accepted, but the engine keeps this fixed value, for this reason.
     Pinned(&'static str, &'static str),
-    /// It is accepted and has no effect, for this reason.
+    /// The parameter is accepted and has no effect, for this reason.
     Recorded(&'static str),
-    /// It is refused, for this reason.
+    /// The parameter is refused, for this reason.
     Owned(&'static str),
 }
 

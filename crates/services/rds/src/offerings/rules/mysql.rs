@@ -94,7 +94,7 @@ const TABLE: Table = &[
     ]),
 ];
 
-/// From the parameter lists in the user guides of RDS and Aurora: those that some version of MySQL or MariaDB lacks.
+/// Parameter names from the user guides of RDS and Aurora that some version of MySQL or MariaDB lacks.
 #[rustfmt::skip]
 pub(in crate::offerings) const OF_AWS: &[&str] = &[
     "aurora_*", "aws_default_*", "binlog_*", "gtid_*", "innodb_aurora_*", "performance_schema*", "query_cache_*", "rds.*",

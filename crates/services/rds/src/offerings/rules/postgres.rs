@@ -70,7 +70,7 @@ const TABLE: Table = &[
     ]),
 ];
 
-/// From the parameter lists in the user guides of RDS and Aurora.
+/// AWS's PostgreSQL parameter names, from the user guides of RDS and Aurora.
 #[rustfmt::skip]
 pub(in crate::offerings) const OF_AWS: &[&str] = &[
     "ansi_*", "apg_*", "aurora_*", "babelfishpg_*", "cron.*", "orafce.*", "pg_bigm.*", "pg_similarity.*", "pg_transport.*",

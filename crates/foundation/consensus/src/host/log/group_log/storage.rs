@@ -72,7 +72,8 @@ impl RaftLogStorage<Types> for GroupLog {
         self.clone()
     }
 
-    /// Waits for promises to run out first, then for the disk: this is where a promise is kept.
+    /// Persists a vote, after waiting for any lease promise to the current leader to expire. This is what enforces those
+    /// promises.
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
         loop {
             let wait = self.guard().begin_vote(vote, BootTime::now());
@@ -93,13 +94,13 @@ impl RaftLogStorage<Types> for GroupLog {
         let mut state = self.state();
         let now = BootTime::now();
         state.vote = Some(*vote);
-        // The other side saves it too, and then the winner saves its victory.
+        // Allow for two more fsyncs like this one: the peer saves the vote, and then the winner saves its committed vote.
         state.vote_settles_at = now + (now.since(began) * 2).min(VOTE_SETTLES_MAX);
         Ok(())
     }
 
-    /// A replica that led when it ended does not lead after a start: it has forgotten how far the group had got, and
-    /// its lease. It stands as a candidate that nobody answered, and has to ask again.
+    /// Reads the saved vote, and demotes a former leader to a candidate. After a restart it has lost its commit index and lease,
+    /// and must be elected again.
     async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
         let own = self.own;
         Ok(self.state().vote.map(|mut vote| {
@@ -108,7 +109,8 @@ impl RaftLogStorage<Types> for GroupLog {
         }))
     }
 
-    /// Stores nothing. openraft calls it before it applies entries.
+    /// Waits until the committed entries are synced locally, since openraft calls this before applying them. The commit index is
+    /// not persisted.
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
         self.state().committed = committed;
         self.synced(committed).await.map_err(|e| unwritable(&e))
@@ -179,7 +181,7 @@ impl RaftLogStorage<Types> for GroupLog {
             .map_err(|e| unwritable(&e))
     }
 
-    /// Waits until the machine has flushed that far: until then the log is the only safe copy.
+    /// Deletes log entries up to `upto`, once the state machine has flushed them. Until then the log is their only durable copy.
     async fn purge(&mut self, upto: LogId) -> Result<(), StorageError> {
         let mut flushed = self.flushed.subscribe();
         let far_enough =

@@ -24,7 +24,7 @@ pub(super) struct Agent {
     pub(super) opened: Option<Epoch>,
     /// Whether its mount shows the files of a reader that follows the volume.
     follows: bool,
-    /// The writes that its engine has.
+    /// The number of writes that the member's engine has.
     rows: u64,
     broken: Option<Broken>,
 }
@@ -212,7 +212,7 @@ impl Agent {
         self.change(region, records::member_rebooted).await;
     }
 
-    /// Changes the newest record, in the name of the epoch of its own view.
+    /// Changes the cluster's newest record, using the epoch from this agent's possibly stale view.
     async fn change(
         &self,
         region: &Region,

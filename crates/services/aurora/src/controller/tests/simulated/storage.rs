@@ -45,7 +45,7 @@ impl Storage {
         self.opened.keys().next_back() > Some(&at)
     }
 
-    /// False if a later epoch has fenced this one.
+    /// Opens the volume at an epoch. False if a later epoch has fenced this one.
     pub(super) fn open(&mut self, at: Epoch, member: &str) -> Result<bool, Breach> {
         match self.opened.insert(at, member.to_owned()) {
             Some(_) => Err(Breach::OpenedTwice(at)),

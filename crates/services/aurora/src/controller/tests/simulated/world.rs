@@ -122,7 +122,7 @@ impl Simulation {
         Ok(())
     }
 
-    /// Clients come seldom, and in the calm to every member.
+    /// Simulates a client that connects to a random member and resumes it: sometimes during faults, always afterwards.
     async fn connect(&mut self) {
         self.region.is_idle = !self.is_calm;
         let endpoint = format!("rds:m{}", self.chance.random_range(1..=3));
@@ -190,7 +190,7 @@ impl Simulation {
             1 => agents
                 .filter(|agent| agent.mount != MountFacts::None)
                 .for_each(|agent| agent.mount = MountFacts::Ended),
-            // Its host is replaced before the leader notices.
+            // The node's host is replaced before the leader notices.
             2 => agents.for_each(|agent| {
                 agent.opened = None;
                 agent.kill();

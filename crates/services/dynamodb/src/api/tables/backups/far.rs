@@ -22,7 +22,7 @@ pub(super) struct Far {
 }
 
 impl Far {
-    /// None unless the text is such an ARN, of the caller's account.
+    /// Parses the ARN of a table or backup in another region of the caller's account; none for any other text.
     pub(super) fn of(context: &Context<'_>, text: &str) -> Option<Far> {
         let arn = text.parse::<Arn>().ok()?;
         let name = arn.resource.strip_prefix("table/")?.to_owned();
@@ -88,7 +88,7 @@ impl Far {
     }
 }
 
-/// It has no revision in this region's catalog, so no transaction may hold it.
+/// Wraps another region's backup record. It has no revision in this region's catalog, so no transaction may depend on it.
 fn unstored(record: Backup) -> Stored<Backup> {
     Stored {
         id: record.id(),

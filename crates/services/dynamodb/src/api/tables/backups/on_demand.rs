@@ -37,7 +37,7 @@ pub(in crate::api::tables) async fn create(
     Ok(json!({ "BackupDetails": details(context, &retry(begin).await?) }))
 }
 
-/// Whether users know of it as a backup.
+/// Whether the API lists this backup. Continuous backups and those being deleted are hidden.
 fn is_shown(backup: &Backup) -> bool {
     backup.state != BackupState::Deleting && !matches!(backup.kind, BackupKind::Continuous(_))
 }
@@ -131,7 +131,7 @@ pub(in crate::api::tables) async fn list(
     ))
 }
 
-/// Items and bytes, as of the deletion or else of the newest base.
+/// A backup's item count and size, as of its table's deletion or else of its newest base.
 fn size(backup: &Backup) -> (u64, u64) {
     let of_base = backup
         .chain

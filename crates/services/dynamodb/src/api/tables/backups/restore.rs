@@ -183,7 +183,7 @@ impl<'j> Target<'j> {
         Err(ApiError::dynamodb(code, why).into())
     }
 
-    /// Keys, indexes, billing and encryption are the source's. AWS restores nothing else.
+    /// Builds the restored table's record. Keys, indexes, billing and encryption are the source's. AWS restores nothing else.
     fn record(
         &self,
         context: &Context<'_>,
@@ -254,7 +254,7 @@ impl<'j> Target<'j> {
     }
 }
 
-/// A restore may leave indexes out, and cannot add any.
+/// Keeps only the indexes that the request names. A restore may leave indexes out, and cannot add any.
 fn keep_named<I>(
     indexes: &mut Vec<I>,
     asked: Option<&[IndexRequest<'_>]>,

@@ -1,4 +1,4 @@
-//! `ReplicaUpdates`. The change is written in this region alone, and its envoy tells the others.
+//! `ReplicaUpdates`. The change is written in this region alone, and a background task gossips it to the others.
 
 use quorate_base::UnixMillis;
 use quorate_control::{LinkError, Txn, retry};
@@ -64,7 +64,7 @@ pub(in crate::api::tables) fn check_settings(
     Ok(())
 }
 
-/// Whether one replica may be deleted by itself.
+/// Checks that one replica may be deleted by itself.
 pub(in crate::api::tables) fn check_deletion(
     name: &str,
     global: &Global,
@@ -229,7 +229,7 @@ impl Change<'_> {
                 global.add(MemberId(rand::random()), member, overrides, self.now);
             }
             (Verb::Create, Some(_)) => return Err(self.exists()),
-            // Terraform takes these words for "gone already".
+            // Terraform matches this exact message to mean that the replica is already gone.
             (_, None) if self.table.global.is_none() => {
                 return Err(ApiError::validation(
                     "Replica specified in the Replica Update or Replica Delete action of the request was not found.",

@@ -35,7 +35,7 @@ pub(in crate::api::tables) struct ReplicaRequest {
 }
 
 impl ReplicaRequest {
-    /// None when the request is about something else.
+    /// Parses the replica parameters; none if the request has none.
     pub(in crate::api::tables) fn read(
         fields: &Fields<'_>,
     ) -> Result<Option<ReplicaRequest>, ApiError> {

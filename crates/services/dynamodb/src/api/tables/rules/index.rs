@@ -11,11 +11,11 @@ use crate::model::{
     LocalIndex, Projection,
 };
 
-/// Local indexes of one table.
+/// The most LSIs of one table.
 const LOCAL_MAX: usize = 5;
-/// Global indexes of one table.
+/// The most GSIs of one table.
 pub(in crate::api::tables) const GLOBAL_MAX: usize = 20;
-/// Attributes on one side of a global index's key.
+/// The most attributes in a GSI's partition key, and in its sort key.
 const SIDE_MAX: usize = 4;
 /// The most named attributes that all indexes of a table may project together.
 const PROJECTED_MAX: usize = 100;

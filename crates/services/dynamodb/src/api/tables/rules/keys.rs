@@ -13,7 +13,7 @@ const FIRST_NOT_HASH: &str = "Invalid KeySchema: The first KeySchemaElement is n
 const SECOND_NOT_RANGE: &str =
     "Invalid KeySchema: The second KeySchemaElement is not a RANGE key type";
 
-/// The definitions, each name once.
+/// Validates the attribute definitions, in which each name may appear once.
 pub(in crate::api::tables) fn attributes(
     requests: &[AttributeRequest<'_>],
 ) -> Result<Vec<AttributeDefinition>, ApiError> {
@@ -32,7 +32,7 @@ pub(in crate::api::tables) fn attributes(
     Ok(definitions)
 }
 
-/// The table's key: a partition key and maybe a sort key, both defined.
+/// Validates the table's key: a partition key and maybe a sort key, both defined.
 pub(in crate::api::tables) fn table_keys(
     keys: &[KeyElement],
     defined: &[AttributeDefinition],
@@ -44,7 +44,7 @@ pub(in crate::api::tables) fn table_keys(
     pair(keys)
 }
 
-/// Every attribute of the key has a definition.
+/// Checks that every attribute of the key has a definition.
 pub(in crate::api::tables) fn keys_are_defined(
     keys: &[KeyElement],
     defined: &[AttributeDefinition],
@@ -60,7 +60,7 @@ pub(in crate::api::tables) fn keys_are_defined(
     )))
 }
 
-/// A key of one or two elements: the partition key first, then the sort key, of different names.
+/// Validates a key of one or two elements: the partition key first, then the sort key, of different names.
 pub(super) fn pair(keys: &[KeyElement]) -> Result<(), ApiError> {
     if let [first, second] = keys
         && first.name == second.name
@@ -76,7 +76,7 @@ pub(super) fn pair(keys: &[KeyElement]) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// A key of several attributes on each side, as global indexes have.
+/// Validates a GSI's key schema, which may have several partition and several sort attributes.
 pub(super) fn wide(keys: &[KeyElement], side_max: usize) -> Result<(), ApiError> {
     let mut seen = BTreeSet::new();
     if !keys.iter().all(|key| seen.insert(&key.name)) {
@@ -106,7 +106,8 @@ pub(super) fn wide(keys: &[KeyElement], side_max: usize) -> Result<(), ApiError>
     Ok(())
 }
 
-/// Every definition is used by a key. `indexed` tells whether the table has indexes, which changes AWS's words.
+/// Checks that every attribute definition is used by a key. `indexed` tells whether the table has indexes, which changes AWS's
+/// error message.
 pub(super) fn definitions_are_used(
     defined: &[AttributeDefinition],
     used: &BTreeSet<&str>,

@@ -8,7 +8,7 @@ use crate::model::{StreamView, TableClass};
 
 const DEFAULT_KEY: &str = "alias/aws/dynamodb";
 
-/// `TableClass`, which AWS checks in words of its own.
+/// Parses `TableClass`, for which AWS has a special error message.
 pub(in crate::api::tables) fn table_class(text: &str) -> Result<TableClass, ApiError> {
     match text {
         "STANDARD" => Ok(TableClass::Standard),

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::api::error::ApiError;
 use crate::api::tables::request::TagRequest;
 
-/// Tags of one table.
+/// The most tags on one table.
 pub(in crate::api::tables) const TAGS_MAX: usize = 50;
 const KEY_LENGTH_MAX: usize = 128;
 const VALUE_LENGTH_MAX: usize = 256;
 
-/// The tags by key.
+/// Validates a request's tags, and returns them by key.
 pub(in crate::api::tables) fn tags(
     requests: &[TagRequest<'_>],
 ) -> Result<BTreeMap<String, String>, ApiError> {
@@ -25,7 +25,7 @@ pub(in crate::api::tables) fn tags(
             let shown = request.value.unwrap_or("null");
             ApiError::validation(format!("The Tag Value provided is invalid, Value: {shown}"))
         })?;
-        // Not in `tag_key`: a key that an earlier version took must stay removable.
+        // Check the characters here, not in `tag_key`: a key that an earlier version accepted must stay removable.
         if !is_plain(key) {
             return Err(invalid_key(key));
         }
@@ -47,7 +47,7 @@ pub(in crate::api::tables) fn tags(
     Ok(tags)
 }
 
-/// A tag's key.
+/// Validates a tag's key.
 pub(in crate::api::tables) fn tag_key(key: Option<&str>) -> Result<&str, ApiError> {
     let fits = |key: &&str| (1..=KEY_LENGTH_MAX).contains(&key.chars().count());
     key.filter(fits)
@@ -58,14 +58,14 @@ fn invalid_key(key: &str) -> ApiError {
     ApiError::validation(format!("The Tag Key provided is invalid, Key: {key}"))
 }
 
-/// Source: "Tagging restrictions in DynamoDB".
+/// Whether the text has only characters that tags allow. Source: "Tagging restrictions in DynamoDB".
 fn is_plain(text: &str) -> bool {
     let is_space = |c: char| c.is_whitespace() && !c.is_control();
     text.chars()
         .all(|c| c.is_alphanumeric() || is_space(c) || "+-=._:/@".contains(c))
 }
 
-/// The table would have more tags than it may.
+/// The error for exceeding a table's limit on tags.
 pub(in crate::api::tables) fn too_many() -> ApiError {
     ApiError::validation("Number of Tags exceed the current limit for the provided ResourceArn")
 }

@@ -18,9 +18,9 @@ pub(in crate::api::tables) const ON_DEMAND_WARM_WRITE: u64 = 4_000;
 /// The table or GSI that a throughput setting belongs to.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::api::tables) enum Owner<'a> {
-    /// The table's.
+    /// The table itself.
     Table,
-    /// A global index's, by its name.
+    /// The GSI with this name.
     Index(&'a str),
 }
 
@@ -33,7 +33,7 @@ impl fmt::Display for Owner<'_> {
     }
 }
 
-/// Throughput of a table or index that is being created.
+/// Validates the throughput of a table or index that is being created.
 pub(in crate::api::tables) fn created(
     owner: Owner<'_>,
     billing: Billing,
@@ -84,7 +84,7 @@ fn not_on_demand(owner: Owner<'_>) -> ApiError {
     }
 }
 
-/// Provisioned units, which the model has checked to be there and above zero, within what can be provisioned.
+/// Checks provisioned units against their upper limits. Earlier validation has ensured that they are present and positive.
 pub(in crate::api::tables) fn bounds(
     owner: Owner<'_>,
     units: Units,

@@ -9,7 +9,7 @@ use crate::api::tables::rules::{Owner, bounds, on_demand, warm};
 use crate::api::tables::update::{Change, busy};
 use crate::model::{Billing, IndexStatus, TableRecord, Throughput};
 
-/// Throughput can be lowered so often a day, and after that once an hour.
+/// Throughput can be lowered this many times a day, and after that once an hour.
 const DECREASES_FREE: u32 = 4;
 const HOUR_MS: u64 = 60 * 60 * 1000;
 

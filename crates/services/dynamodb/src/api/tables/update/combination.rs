@@ -53,7 +53,7 @@ fn something(request: &Request<'_>) -> Result<(), ApiError> {
     ))
 }
 
-/// Each index once, each with one action.
+/// Checks that each GSI appears once in the updates, with exactly one action.
 fn index_updates(request: &Request<'_>) -> Result<(), ApiError> {
     let mut names = BTreeSet::new();
     for update in request.updates() {

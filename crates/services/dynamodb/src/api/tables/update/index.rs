@@ -183,7 +183,7 @@ impl Change<'_> {
     }
 }
 
-/// Throughput of an index that is added, in the words of `UpdateTable`.
+/// Validates the throughput of an added GSI, with the error messages of `UpdateTable`.
 fn throughput_fits(
     name: &str,
     billing: Billing,

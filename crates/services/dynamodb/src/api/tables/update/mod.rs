@@ -80,7 +80,7 @@ impl Change<'_> {
     }
 }
 
-/// The table is busy until the controller has seen the change.
+/// Marks the table as busy until the controller has seen the change.
 fn busy(record: &mut TableRecord) {
     record.status = TableStatus::Updating;
 }

@@ -8,7 +8,8 @@ use crate::api::tables::request::{
     check_billing, check_index_name, read_attributes,
 };
 
-/// Elements of a global index's key: four on each side, and enough more to tell which side has too many.
+/// The most elements parsed in a GSI's key schema. Four partition and four sort keys are valid; the excess allows a precise
+/// error.
 const KEYS_MAX: usize = 16;
 
 /// An `UpdateTable` request.
@@ -66,7 +67,7 @@ impl<'j> IndexUpdate<'j> {
         }
     }
 
-    /// The index that it is about.
+    /// The name of the index that this update changes.
     pub(super) fn name(&self) -> &'j str {
         let actions = [&self.update, &self.create, &self.delete];
         let mut actions = actions.into_iter().flatten();

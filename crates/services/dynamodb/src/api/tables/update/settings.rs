@@ -55,7 +55,7 @@ impl Change<'_> {
         if key.is_none() && record.sse_key_arn.is_none() {
             return Err(ApiError::invalid("Table is already encrypted by default"));
         }
-        // AWS compares nothing but ARNs that were sent.
+        // As at AWS, an unchanged KMS key is detected only if the request gives its ARN.
         if request.key.is_some() && request.key == record.sse_key_arn.as_deref() {
             return Err(ApiError::invalid(
                 "Table is already encrypted with given KMSMasterKeyId. Use KMSMasterKeyId parameter if you want to \

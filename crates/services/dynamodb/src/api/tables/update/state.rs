@@ -48,7 +48,7 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// Only one index is made or removed at a time. One that is being filled can be given up.
+    /// Checks that only one index is made or removed at a time. One that is being backfilled can be deleted.
     fn one_index_at_a_time(&self, table: &TableRecord) -> Result<(), ApiError> {
         let updates = self.request.updates();
         let changes = |u: &&super::request::IndexUpdate<'_>| u.update.is_none();

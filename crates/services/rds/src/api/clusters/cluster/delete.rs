@@ -41,7 +41,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// A replica goes on with what its source logs, so the source stays until there is none.
+/// Refuses to delete a cluster that has replicas, which depend on its log.
 async fn require_no_replicas(context: &Context<'_>, stored: &Stored<Cluster>) -> Result<()> {
     let clusters: Vec<Stored<Cluster>> = context.list().await?;
     let followers = context.list().await?;
@@ -56,7 +56,7 @@ async fn require_no_replicas(context: &Context<'_>, stored: &Stored<Cluster>) ->
     )))
 }
 
-/// The cluster once it is to go, unless something stands against that.
+/// The cluster's record marked for deletion, or the reason that it cannot be deleted.
 pub(crate) fn deleted(
     stored: &Stored<Cluster>,
     skip_snapshot: bool,
@@ -76,7 +76,7 @@ pub(crate) fn deleted(
             "Cannot delete protected Cluster, please disable deletion protection and try again.",
         );
     }
-    // No stack knows the readers that auto scaling has added, so none could delete them first.
+    // Delete auto scaling's readers with the cluster: a CloudFormation stack does not know them, and could not delete them first.
     let goes = |name: &str| with_members || name.starts_with("application-autoscaling-");
     for (_, member) in cluster.members.iter_mut().filter(|(name, _)| goes(name)) {
         member.desired = MemberDesired::Deleted;

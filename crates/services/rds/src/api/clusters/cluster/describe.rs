@@ -23,7 +23,7 @@ const FILTERS: [&str; 5] = [
     "engine",
 ];
 
-/// A cluster as the API shows it, with what it may be asked for by.
+/// A cluster as the API shows it, with the attributes that filters match.
 struct ClusterView {
     id: String,
     resource_id: String,
@@ -52,7 +52,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
             "db-cluster-resource-id" => cluster.resource_id.eq_ignore_ascii_case(value),
             "engine" => cluster.engine == value,
             "clone-group-id" => cluster.clone_group.as_deref() == Some(value),
-            // No cluster is part of a directory's domain.
+            // No cluster belongs to a Directory Service domain.
             _ => false,
         })
     });

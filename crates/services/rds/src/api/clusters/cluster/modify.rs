@@ -28,7 +28,7 @@ struct ModifyRequest {
     new_id: Option<String>,
     parameter_group: Option<String>,
     engine_version: Option<String>,
-    /// Whether the present engine stands in for that version.
+    /// Whether the present engine stands in for the requested version.
     stands_in: bool,
     upgrade: Option<ClusterUpgrade>,
     minor_version: Option<String>,
@@ -116,7 +116,7 @@ fn asked(context: &Context<'_>) -> Result<ModifyRequest> {
     })
 }
 
-/// Checks what refers to other records, and gives the conditions under which that stays true.
+/// Validates the request's references to other records, and returns the transaction conditions that keep them valid.
 async fn refer(
     context: &Context<'_>,
     mut txn: Txn,
@@ -159,7 +159,7 @@ fn plan(asked: &ModifyRequest, verifier: Option<PasswordVerifier>, record: &mut 
     let pending = &mut record.pending;
     pending.apply_now |= asked.apply_now;
     if verifier.is_some() {
-        // A password never waits.
+        // A password change never waits for the maintenance window.
         pending.master_verifier = verifier;
         record.status = ClusterStatus::ResettingMasterCredentials;
     }
@@ -172,7 +172,7 @@ fn plan(asked: &ModifyRequest, verifier: Option<PasswordVerifier>, record: &mut 
     }
     let present = record.endpoints.writer;
     if let Some(at) = asked.endpoint.filter(|at| *at != present) {
-        // A port never waits.
+        // A port change never waits for the maintenance window.
         pending.endpoint = Some(at);
         pending.other_endpoints.clone_from(&asked.other_endpoints);
         record.status = ClusterStatus::Modifying;

@@ -19,7 +19,7 @@ use crate::clusters::model::{Cluster, ClusterSettings, ClusterStatus, ClusterUpg
 use crate::clusters::records::{custom_endpoint_id, reader_endpoint_id, writer_endpoint_id};
 use crate::model::Follower;
 
-/// The storage type that AWS does not tell.
+/// The storage type that AWS omits from responses.
 const STORAGE_TYPE_UNTOLD: &str = "aurora";
 
 /// One cluster as answers to changes show it: by itself.

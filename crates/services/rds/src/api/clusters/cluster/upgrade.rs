@@ -101,7 +101,7 @@ pub(super) async fn is_relabelled(context: &Context<'_>, cluster: &Cluster) -> R
     )
 }
 
-/// A group of one's own does not fit the later version, so another one has to be named.
+/// The parameter group to use after a major upgrade. If the present group is custom, the request must name a new one.
 fn next_group<'g>(
     kind: &str,
     named: Option<&'g str>,
@@ -119,7 +119,7 @@ fn next_group<'g>(
     }
 }
 
-/// Refuses clusters whose volume others go on from, or that go on from another one's, and those without an engine.
+/// Refuses a major upgrade of a cluster that is a replica, has replicas or global secondaries, or has no DB instance.
 async fn check_line(context: &Context<'_>, stored: &Stored<Cluster>) -> Result<()> {
     let id = &stored.id;
     let cluster = &stored.record;

@@ -13,7 +13,7 @@ use crate::api::{Context, RdsError, Reply, Result, identifier, invalid, ports, r
 use crate::clusters::model::{Cluster, CustomEndpoint, CustomEndpointKind, CustomEndpointMembers};
 use crate::clusters::records::{self, custom_endpoint_id};
 
-/// AWS's quota.
+/// AWS's quota of custom endpoints per cluster.
 const PER_CLUSTER_MAX: usize = 5;
 const ID: &str = "DBClusterEndpointIdentifier";
 
@@ -142,7 +142,7 @@ fn everybody() -> CustomEndpointMembers {
     CustomEndpointMembers::AllBut(BTreeSet::new())
 }
 
-/// The members that the request lists, one way or the other.
+/// The members that the request lists, either as static or as excluded.
 fn members(params: &Params<'_>) -> Result<Option<CustomEndpointMembers>> {
     let names = |list: &str| -> Option<BTreeSet<String>> {
         let names = params.texts(list, "member")?.into_iter();

@@ -18,7 +18,7 @@ const FILTERS: [&str; 4] = [
 ];
 const STATUS: &str = "available";
 
-/// One endpoint with what filters ask of it.
+/// A cluster endpoint, with the attributes that filters match.
 struct EndpointView {
     key: String,
     id: Option<String>,

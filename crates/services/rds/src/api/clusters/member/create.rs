@@ -21,7 +21,7 @@ use crate::decide::upgrade::default_group;
 use crate::model::{Instance, MemberState, ParametersApplied, Recorded, Status, id_of_cluster};
 use crate::offerings::{ApiEngine, matches_version};
 
-/// A writer and fifteen readers.
+/// The most members of a cluster: a writer and fifteen readers.
 const MEMBERS_MAX: usize = 16;
 
 /// Whether a request for a new instance asks for a member of a cluster.
@@ -86,7 +86,7 @@ fn check_space(fleet: &Fleet, stored: &Stored<Cluster>, id: &str) -> Result<()> 
     Ok(())
 }
 
-/// Refuses clusters that are stopped, or on their way there or back, or away.
+/// Refuses clusters that are stopped, stopping, starting or being deleted.
 pub(super) fn require_running(stored: &Stored<Cluster>) -> Result<()> {
     let status = stored.record.status;
     match status {
@@ -145,7 +145,7 @@ async fn intent(context: &Context<'_>, cluster: &Stored<Cluster>) -> Result<Clus
         parameters_applied: ParametersApplied::default(),
         pause: None,
         draining: None,
-        // The table sets these.
+        // These are placeholders, which the table of request parameters fills in.
         class: String::new(),
         promotion_tier: 0,
         auto_minor_version_upgrade: false,

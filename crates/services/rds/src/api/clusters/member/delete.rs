@@ -21,7 +21,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
                 found.id
             )));
         }
-        // A cluster without its key cannot be started for this.
+        // A cluster whose KMS key is disabled cannot be started, so it need not run for this deletion.
         if found.cluster.record.key_lock.is_none() {
             require_running(found.cluster)?;
         }

@@ -39,7 +39,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         AURORA_INSTANCES.modify(&context.request, &mut member, &mut pending)?;
         recorded::change(context, engine, &mut member.recorded)?;
         if new_id.is_some() {
-            // The present identifier takes a pending one back.
+            // Requesting the current identifier cancels a pending rename.
             pending.new_id = new_id.clone().filter(|id| id != found.id);
         }
         if let Some(id) = &pending.new_id

@@ -26,7 +26,7 @@ pub(crate) fn form(
     let mut names = (1..).map(|number| format!("{cluster}-instance-{number}"));
     for zone in &context.region.zones {
         let id = loop {
-            // A cluster that had this name before may have taken its instances along to another one.
+            // Skip names in use: an earlier cluster of this name may have kept its instances' names when it was renamed.
             match names.next() {
                 Some(name) if view.read::<MemberName>(&name)?.is_some() => {}
                 Some(name) => break name,
@@ -69,7 +69,7 @@ pub(crate) struct AsInstance<'f> {
     pub(crate) record: Instance,
 }
 
-/// Those of a cluster that have been placed.
+/// The placed DB instances of a Multi-AZ DB cluster.
 pub(crate) fn as_instances(stored: &Stored<Instance>) -> Vec<AsInstance<'_>> {
     let (Some(form), Some(cluster)) = (&stored.record.cluster, cluster_named(&stored.id)) else {
         return Vec::new();

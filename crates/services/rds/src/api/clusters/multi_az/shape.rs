@@ -18,7 +18,7 @@ use crate::model::{
     ClusterForm, Instance, Order, Role, Settings, Snapshot, Status, cluster_named, reported_name,
 };
 
-/// AWS tells this of every DB instance of such a cluster.
+/// The promotion tier that AWS reports for every instance of a Multi-AZ DB cluster.
 pub(crate) const PROMOTION_TIER: u8 = 1;
 
 /// One cluster as the API shows it.
@@ -77,7 +77,7 @@ fn with_settings(element: Element, context: &Context<'_>, settings: &Settings) -
         .field("StorageThroughput", throughput_mibps(settings))
 }
 
-/// Endpoints and DB instances.
+/// Adds a Multi-AZ DB cluster's endpoints and DB instances to its description.
 fn with_form(
     element: Element,
     context: &Context<'_>,

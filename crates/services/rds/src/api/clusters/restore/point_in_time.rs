@@ -15,7 +15,7 @@ use crate::clusters::records;
 use crate::model::Desired;
 use crate::offerings::is_of_other_format;
 
-/// The types that are taken.
+/// The accepted values of `RestoreType`.
 const TYPES: [&str; 2] = ["full-copy", COPY_ON_WRITE];
 /// The new cluster shares its source's pages, and copies those that either one changes.
 const COPY_ON_WRITE: &str = "copy-on-write";
@@ -90,7 +90,7 @@ async fn source_settings(
     })
 }
 
-/// Writes a cluster again that is being cloned: it is in a clone group from then on.
+/// A transaction that puts the source cluster of a clone into a clone group.
 pub(crate) fn cloned(source: &Stored<Cluster>) -> Txn {
     let mut record = source.record.clone();
     record.clone_group = Some(record.group_of_clones());
@@ -104,7 +104,7 @@ pub(crate) async fn of_volume(
     shares_pages: bool,
 ) -> Result<ClusterRestore> {
     if stored.record.status == ClusterStatus::Upgrading {
-        // The volume's data may be of either version.
+        // During an upgrade, the volume's data may be of either major version.
         return Err(not_readable(stored));
     }
     let volume = context

@@ -169,7 +169,7 @@ fn promoted(
         )));
     };
     if let Some(password) = passwords.get(&replicates.resource_id) {
-        // It may have been changed since the replica was made.
+        // Take the source's current password, which may have changed since the replica was created.
         cluster.settings.master_verifier = password.clone();
     }
     if cluster.writer.is_some() {

@@ -79,7 +79,7 @@ pub(super) async fn upgraded_settings(
     Ok((settings, upgrades))
 }
 
-/// A restored cluster has engine and version of its source.
+/// Checks that a restored cluster has its source's engine and version.
 fn check_engine(context: &Context<'_>, source: &ClusterSettings) -> Result<()> {
     let params = &context.params;
     if let Some(engine) = params.text("Engine").filter(|e| *e != source.engine) {

@@ -22,7 +22,7 @@ const ACCOUNTS_MAX: usize = 20;
 pub(crate) trait SharedSnapshot: Record + Clone {
     /// The element that lists its attributes, one of them, and all.
     const ELEMENTS: [&'static str; 3];
-    /// The parameter that names it.
+    /// The parameter that names the snapshot.
     const IDENTIFIER: &'static str;
 
     async fn find(context: &Context<'_>, name: &str) -> Result<Stored<Self>>;

@@ -72,7 +72,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     Ok(page.into_result("DBClusterSnapshots", |snapshot| snapshot.element))
 }
 
-/// A snapshot as the API shows it, with what it may be asked for by.
+/// A snapshot as the API shows it, with the attributes that filters match.
 struct SnapshotView {
     id: String,
     cluster: String,
