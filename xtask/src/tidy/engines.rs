@@ -49,7 +49,7 @@ const INDIRECT: [&str; 14] = [
     "postgresql\" =>",
 ];
 
-/// Code below `crates` that may do so, besides implementations and choosers.
+/// Further paths below `crates` that may branch on an engine's protocol, dialect, log or API name.
 const ADAPTERS: &[&str] = &[
     // They speak a wire protocol, or parse a dialect of SQL.
     "data/proxy/",

@@ -24,7 +24,7 @@ pub async fn server_time(client: &Client) -> Result<String, EngineError> {
     get(&rows[0], 0)
 }
 
-/// Ends the transactions of clients that have written something and began before `moment`. A commit that waits for its standby
+/// Ends the transactions of clients that have written something and began before `timestamp`. A commit that waits for its standby
 /// goes on.
 ///
 /// # Errors
