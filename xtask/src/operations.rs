@@ -16,7 +16,7 @@ What each API offers. All else is refused. `cargo xtask operations` writes this 
 `CreateGlobalTable` only answers that [its version of global tables](global-tables.md) is not offered.
 ";
 
-/// Services, and the files whose patterns are their operations.
+/// Each service, with the source files whose `match` patterns name its operations.
 const SERVICES: &[(&str, &[&str])] = &[
     (
         "Application Auto Scaling",
@@ -69,13 +69,13 @@ const SERVICES: &[(&str, &[&str])] = &[
     ("STS", &["crates/services/iam/src/api/sts_model.rs"]),
 ];
 
-/// Writes the page.
+/// Writes `docs/reference/operations.md`.
 pub(crate) fn write(root: &Path) -> Result<()> {
     let page = page(&Tree::read(root)?);
     fs::write(root.join(PAGE), page).with_context(|| format!("cannot write {PAGE}"))
 }
 
-/// Whether the page says what the code does.
+/// Checks that `docs/reference/operations.md` matches the code.
 pub(crate) fn check(tree: &Tree, report: &mut Report) {
     let there = tree.ending(PAGE).next().map(|file| file.text.as_str());
     if there != Some(page(tree).as_str()) {

@@ -19,7 +19,7 @@ pub(crate) fn gate(regions: Vec<(RegionName, Catalog)>, config: &Config) -> Arc<
     )
 }
 
-/// Adds IAM, STS and CloudTrail to a gateway's services, and returns the gate before them all.
+/// Adds IAM, STS and CloudTrail to a gateway's services, and returns the gate that authorizes every call.
 pub(crate) fn add_services(
     services: &mut Vec<Arc<dyn Service>>,
     regions: &[GatewayRegion],

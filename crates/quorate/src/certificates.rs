@@ -15,7 +15,7 @@ use quorate_region::api_certificate;
 const READ_EVERY: Duration = Duration::from_secs(1);
 const RETRY_MIN: Duration = Duration::from_millis(50);
 const RETRY_MAX: Duration = Duration::from_secs(5);
-/// After this time without any certificate, other regions than the first may sign.
+/// How long a gateway without a TLS certificate waits for its first region to sign one, before it asks other regions.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Installs the operator's certificate, and then each usable change of its files.

@@ -141,7 +141,7 @@ enum Command {
         #[arg(value_name = "DIR")]
         folder: PathBuf,
     },
-    /// Print the greeting of the region that runs here
+    /// Print the startup message of the region that runs here
     #[command(hide = true)]
     Greet(GreetArgs),
 }

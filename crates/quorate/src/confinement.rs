@@ -12,8 +12,8 @@ use quorate_installation::config::Config;
 use quorate_installation::data_key::KeySource;
 use quorate_installation::layout::Layout;
 
-/// The account of the node in `folder`. The confinement mechanisms in use are recorded for `quorate doctor`, which may have other
-/// privileges.
+/// The OS account that runs the engines of the node in `folder`. The confinement mechanisms in use are recorded for `quorate
+/// doctor`, which may have other privileges.
 pub(crate) fn engine_account(folder: &Path, config: &Config) -> anyhow::Result<EngineAccount> {
     let mut account = EngineAccount::resolve(Some(&config.engine_account))?;
     account.shut_out_others(folder)?;

@@ -29,7 +29,7 @@ const FIRST_SCRUB_AFTER: Duration = Duration::from_secs(600);
 const POLL_EVERY: Duration = Duration::from_secs(3);
 /// Consecutive polls that must find the region healthy. A restarted node is alive some seconds before it votes again.
 const WHOLE_POLLS_MIN: u32 = 3;
-/// How long a node whose log has stopped looks for the cause.
+/// Timeout of the scrub that looks for corruption after one of the node's logs has failed.
 const LAST_SCRUB_MAX: Duration = Duration::from_secs(120);
 
 /// One of a node's replicated stores.
@@ -125,7 +125,8 @@ impl Store {
         finding.await.ok()?
     }
 
-    /// Notes the damage that has stopped this store, if that was the cause. Else the node would meet it again after each start.
+    /// Checks whether corruption has stopped this store, and records it. Otherwise the node would hit it again after each
+    /// restart.
     pub(crate) async fn find_cause(self, node: &Path) -> std::io::Result<()> {
         match tokio::time::timeout(LAST_SCRUB_MAX, self.scrub(node)).await {
             Ok(Some((database, why))) => note_damage(&database, &why),

@@ -1,4 +1,4 @@
-//! A gateway: the front door and the relays, over the catalogs of one or several regions.
+//! A gateway: the API listener and the endpoints' TCP relays, over the catalogs of one or several regions.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -162,7 +162,7 @@ async fn answer_for_names(
     listens.ok()
 }
 
-/// The API's port. Requests wait there until a gateway is connected.
+/// The API's listening port. Requests wait until the gateway's services are attached to it.
 pub(crate) struct Door {
     pub(crate) switch: Arc<Switch>,
     api: SocketAddr,
@@ -262,7 +262,7 @@ fn follow_metrics(metrics: &Arc<Metrics>, histories: &[(GatewayRegion, Arc<Metri
 
 /// The services and the relays of some regions.
 pub(crate) struct Gateway {
-    /// The backends to which the front door routes requests.
+    /// The backends to which the API listener routes requests.
     pub(crate) backends: Backends,
     /// The gateway's address, for commands on this host.
     pub(crate) running: Running,

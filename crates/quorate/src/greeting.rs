@@ -8,7 +8,7 @@ use quorate_installation::config::Config;
 use quorate_installation::layout::Layout;
 use quorate_views::doctor::{self, Level};
 
-/// The greeting of regions that run.
+/// The welcome message that is printed when the regions are running.
 pub(crate) fn of_running(
     layout: &Layout,
     config: &Config,
@@ -75,7 +75,7 @@ pub(crate) fn of_running(
     )
 }
 
-/// The greeting of a host on which nothing runs.
+/// The welcome message for a host on which Quorate is not running.
 pub(crate) fn of_stopped(layout: &Layout, config: &Config) -> String {
     let quorate = program();
     let data = data_option(layout);

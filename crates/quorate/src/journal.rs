@@ -53,7 +53,7 @@ pub(crate) async fn follow(region: GatewayRegion) {
     }
 }
 
-/// The lines by the ids of their events, which sort by time.
+/// The log lines for events since `since`, keyed by event id, which sorts by time.
 fn events(view: &View, since: UnixMillis) -> Result<BTreeMap<String, String>, CatalogError> {
     use EventCategory::{Availability, Failover, Failure, LowStorage, Recovery};
     let matters = |event: &Event| {

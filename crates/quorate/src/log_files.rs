@@ -70,7 +70,7 @@ pub(crate) async fn find(
     Ok(logs)
 }
 
-/// The logs of a cluster's members, or of one of them: those of their engines, and of the mounts below.
+/// The logs of a cluster's members, or of one of them: those of their engines, and of their volume mounts.
 fn cluster_logs(layout: &Layout, of: &str, id: &str, cluster: &Cluster) -> Vec<(String, PathBuf)> {
     let mut logs = Vec::new();
     for (name, member) in &cluster.members {

@@ -61,7 +61,7 @@ fn main() -> ExitCode {
     if let Err(error) = open_files::raise_limit() {
         eprintln!("quorate: the limit on open files stays as it is: {error}");
     }
-    // The guard of an engine is this program too: it must start before any thread exists.
+    // This binary also runs as an engine's supervisor (guard), which must start before any thread exists.
     let mut args = std::env::args_os().skip(1);
     let first = args.next().unwrap_or_default();
     name_process(&first);

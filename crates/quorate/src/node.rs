@@ -46,7 +46,7 @@ pub(crate) const GENERATION_KEY: &str = "generation";
 /// Pause before the catalog is tried again at the start.
 const RETRY: Duration = Duration::from_millis(100);
 
-/// A node's identity and place.
+/// This node's identity, address, encryption keys and RPC client.
 pub(crate) struct Own {
     pub(crate) identity: Identity,
     pub(crate) info: NodeInfo,
@@ -261,7 +261,7 @@ pub(crate) async fn run(
         done = work => { shut_down(tasks, replica.as_ref(), &own).await; return done; }
         stopped = stopped_log(replica.as_ref(), &segments, &dynamodb) => stopped,
     };
-    // The node's lease runs out meanwhile. Engines end with this process at the latest: their guards see to it.
+    // The node's lease runs out meanwhile. Engines end with this process at the latest: their guard processes kill them.
     tasks.abort_all();
     store.find_cause(&folder).await.context(why.clone())?;
     bail!("this node's {why}")

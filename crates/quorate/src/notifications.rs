@@ -10,13 +10,13 @@ use quorate_rds::model::{Event, EventSubscription};
 
 use crate::topics::Topics;
 
-/// The ids of subscriptions begin with these.
+/// The id prefix of RDS's event subscriptions.
 const OF_RDS: &str = "rds:";
 const OF_CACHE: &str = "cache:";
 
 pub(crate) struct Events(pub(crate) Arc<Topics>);
 
-/// The messages of the first transaction that has wanted events.
+/// The SNS messages of the earliest catalog transaction that wrote events matching `is_wanted`.
 fn first<E: Dated>(
     view: &View,
     is_wanted: impl Fn(&Stored<E>) -> bool,

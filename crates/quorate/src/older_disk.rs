@@ -1,4 +1,5 @@
-//! Connects a node's disk stamp to the services whose copies depend on it (`docs/design/older-copies.md`).
+//! Connects a node's detection of disk rollbacks (its disk stamp) to the services whose copies depend on it
+//! (`docs/design/older-copies.md`).
 
 use std::path::Path;
 use std::time::Duration;
@@ -14,7 +15,7 @@ use crate::node::Own;
 
 const RETRY: Duration = Duration::from_millis(200);
 
-/// Compares the disk with the catalog, until that succeeds.
+/// Checks whether the node's disk was rolled back, by comparing its counter with the catalog's. Retries until it succeeds.
 pub(crate) async fn check_disk(
     folder: &Path,
     own: &Own,
@@ -39,7 +40,8 @@ pub(crate) async fn check_disk(
     }
 }
 
-/// Whether the node holds a copy of an instance or of a durable cache. Tables and volumes have quorums instead.
+/// Whether the node needs disk rollback detection, because it holds a copy of an instance or of a durable cache. Tables and
+/// volumes have quorums instead.
 pub(crate) fn needs_stamps(view: &View, node: &NodeId) -> bool {
     let mut is_needed = false;
     let instances = view.visit(|_, _, instance: &Instance| {

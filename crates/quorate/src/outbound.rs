@@ -20,7 +20,7 @@ use quorate_wire::access::{unavailable, unreadable};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::service::{Call, Service, Side};
 
-/// Routes and authorizes calls as the front door does.
+/// Routes and authorizes calls between services, as the API listener does for clients.
 struct Router {
     /// Weak references, because some of the services hold this router.
     services: OnceLock<Vec<Weak<dyn Service>>>,
@@ -30,7 +30,7 @@ struct Router {
 }
 
 impl Router {
-    /// Looks the key up for each call, so that revoking it stops its stacks.
+    /// Resolves the caller anew for each call, so that revoking an access key stops the CloudFormation stacks that use it.
     fn caller(
         &self,
         actor: &Actor,

@@ -15,11 +15,12 @@ use quorate_wire::access::{Need, Needs, Owners, unavailable};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::service::{Call, Service};
 
-/// The RPC that resolves a [`Need`] with a lookup into the needs that replace it.
+/// The RPC that asks a resource's region to complete a required permission (a [`Need`]) with the resource's tags, policy and key.
 const COMPLETE: &str = "access.complete";
 const ABSENT_KEYS_MAX: usize = 10_000;
 
-/// Answers other regions, with all changes that this one has acknowledged.
+/// Registers the handler for other regions' authorization lookups. Its answers reflect all changes that this region has
+/// acknowledged.
 pub(crate) fn route(catalog: Catalog, links: &Arc<Links>, router: &mut Router) {
     offer(links, router, COMPLETE, move |from, need| {
         let catalog = catalog.clone();
@@ -44,7 +45,7 @@ fn complete_here(view: &View, mut need: Need) -> Result<Vec<Need>, CatalogError>
     }
 }
 
-/// The regions of one process, and their neighbours.
+/// Looks up resources' tags, policies and keys for authorization, in this process's regions and in linked ones.
 pub(crate) struct LinkedOwners {
     regions: BTreeMap<RegionName, (Catalog, Arc<Links>)>,
     /// ARNs of keys that their regions do not have. Key ids are random, so those never will, and need not be asked again.

@@ -51,13 +51,13 @@ const INDIRECT: [&str; 14] = [
 
 /// Further paths below `crates` that may branch on an engine's protocol, dialect, log or API name.
 const ADAPTERS: &[&str] = &[
-    // They speak a wire protocol, or parse a dialect of SQL.
+    // These paths speak a wire protocol, or parse a dialect of SQL.
     "data/proxy/",
     "edge/gateway/",
     "services/data-api/",
     "services/insights/",
     "services/rds/src/regions/relay.rs",
-    // They choose that protocol or dialect, or a client.
+    // These paths choose a wire protocol or dialect, or a client.
     "proof/",
     "quorate/src/commands/connect/client.rs",
     "quorate/src/console/sql.rs",
@@ -65,7 +65,7 @@ const ADAPTERS: &[&str] = &[
     "services/proxies/src/running.rs",
     "services/rds/src/clusters/records/endpoints.rs",
     "services/rds/src/proxies/proxy.rs",
-    // They name the engines' log files.
+    // These paths name the engines' log files.
     "data/engines/",
     "data/postgres/",
     "services/rds/src/agent/logs.rs",

@@ -1,4 +1,4 @@
-//! Lengths: files stay readable in one sitting, front pages stay front pages, pages stay pages.
+//! Length limits for code files, for `lib.rs` and `mod.rs`, and for documents.
 
 use super::report::Report;
 use super::tree::{Source, Tree};
@@ -49,7 +49,7 @@ fn over(file: &Source, found: usize, most: usize, unit: &str, report: &mut Repor
     }
 }
 
-/// The front pages of crates and modules; what tests share is no module of a crate.
+/// Whether a file is a `lib.rs` or `mod.rs` under `src/`. Shared modules of integration tests do not count.
 fn is_front_page(file: &Source) -> bool {
     matches!(file.name(), "lib.rs" | "mod.rs") && file.path.contains("src/")
 }

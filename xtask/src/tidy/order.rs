@@ -24,7 +24,7 @@ const ORDER: &[(&str, &str)] = &[
     ("secrets", "schedule managed databases api controller"),
 ];
 
-/// Checks every file of those crates but their tests.
+/// Checks the order of imports in the service crates' files, except tests.
 pub(crate) fn check(tree: &Tree, report: &mut Report) {
     for (service, order) in ORDER {
         let order: Vec<&str> = order.split(' ').collect();

@@ -76,7 +76,7 @@ impl Tree {
         &self.files
     }
 
-    /// The files whose path ends so.
+    /// The files whose path has this suffix.
     pub(crate) fn ending<'a>(&'a self, ending: &'a str) -> impl Iterator<Item = &'a Source> {
         self.files
             .iter()

@@ -79,7 +79,7 @@ impl fmt::Display for Archive {
 impl Archive {
     /// Opens a folder, creating it if missing, or a bucket, without contacting the server.
     ///
-    /// Reads the credentials for S3, and makes ring this process's cryptography for TLS when none is set.
+    /// Reads the credentials for S3, and installs `ring` as the process's TLS crypto provider if none is set.
     ///
     /// # Errors
     /// [`ArchiveError::BadConfig`]; [`ArchiveError::Refused`] without credentials or without permission to write to the folder;
@@ -135,7 +135,7 @@ impl Archive {
     /// acknowledgement.
     ///
     /// # Errors
-    /// [`ArchiveError::NotFound`], [`ArchiveError::Corrupt`], or why the archive could not be asked.
+    /// [`ArchiveError::NotFound`], [`ArchiveError::Corrupt`], or why the archive could not be queried.
     pub async fn head(&self, name: &ObjectName) -> Result<ObjectInfo, ArchiveError> {
         let found = self.described(name).await?;
         self.sync_way(&self.description_key(name)).await?;
@@ -283,7 +283,7 @@ impl Archive {
             .unwrap_or_else(PoisonError::into_inner) = flaw;
     }
 
-    /// Refuses a bucket in which the last check has found a flaw.
+    /// Fails if the last health check found that the bucket cannot read objects back.
     pub(crate) fn check_fit(&self) -> Result<(), ArchiveError> {
         let flaw = self
             .inner

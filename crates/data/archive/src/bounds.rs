@@ -6,14 +6,14 @@ use std::time::Duration;
 pub const PART_BYTES: usize = 8 << 20;
 /// Maximum parts in flight. A transfer holds these and one more in memory.
 pub const PARTS_IN_FLIGHT_MAX: usize = 4;
-/// Bytes of an object: an upload to S3 has 10,000 parts at most, and this crate's parts have one size.
+/// Maximum object size: an S3 multipart upload has at most 10,000 parts, and this crate's part size is fixed.
 pub const OBJECT_BYTES_MAX: u64 = 10_000 * PART_BYTES as u64;
 /// Bytes of an object that S3 copies in one request; a larger one is streamed through this process.
 pub(crate) const COPY_BYTES_MAX: u64 = 5 << 30;
 
-/// Bytes of a name. S3 keys have 1,024 at most, prefix and suffix included.
+/// Maximum bytes of an object name. S3 keys have 1,024 at most, prefix and suffix included.
 pub const NAME_BYTES_MAX: usize = 512;
-/// Bytes of one segment of a name. File names have 255 at most, suffix included.
+/// Maximum bytes of one path segment of an object name. File names have 255 at most, suffix included.
 pub(crate) const SEGMENT_BYTES_MAX: usize = 128;
 /// Bytes of the prefix that a configuration may set.
 pub(crate) const PREFIX_BYTES_MAX: usize = 256;

@@ -40,7 +40,7 @@ pub struct Bucket {
     name: String,
 }
 
-/// A server that has the users' buckets, and not the archive.
+/// An S3 server that hosts users' buckets, separate from the archive's storage.
 pub struct BucketServer {
     /// Its URL.
     pub endpoint: String,
@@ -161,7 +161,7 @@ impl Bucket {
     /// The keys that begin with `prefix`, in order. Empty objects are left out: programs make them in place of folders.
     ///
     /// # Errors
-    /// [`ArchiveError::NoBucket`], [`ArchiveError::BadName`], [`ArchiveError::TooLarge`]; or why it could not be asked.
+    /// [`ArchiveError::NoBucket`], [`ArchiveError::BadName`], [`ArchiveError::TooLarge`]; or why the bucket could not be listed.
     pub async fn list(&self, prefix: &str) -> Result<Vec<String>, ArchiveError> {
         let folder = parse(prefix.rsplit_once('/').map_or("", |(folder, _)| folder))?;
         let mut found = match &self.server {
@@ -212,7 +212,7 @@ impl Bucket {
         Ok(file.into_std().await)
     }
 
-    /// Stores an object, in place of one that is there.
+    /// Stores an object, overwriting any with the same key.
     ///
     /// # Errors
     /// [`ArchiveError::NoBucket`], [`ArchiveError::BadName`]; or why it could not be written.

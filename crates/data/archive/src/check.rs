@@ -15,7 +15,7 @@ impl Archive {
     /// After [`ArchiveError::Unfit`] this archive makes no objects, until a later check succeeds: nobody could restore them.
     ///
     /// # Errors
-    /// [`ArchiveError::Unfit`]; or why the bucket could not be written or asked.
+    /// [`ArchiveError::Unfit`]; or why the bucket could not be written or read.
     pub async fn check(&self) -> Result<(), ArchiveError> {
         if self.folder().is_some() {
             return Ok(());

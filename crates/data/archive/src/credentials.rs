@@ -27,7 +27,7 @@ impl fmt::Debug for Credentials {
     }
 }
 
-/// Variables by which platforms hand a role to a process, and what the library calls them. Others are left alone: `quorate env`
+/// Environment variables that pass an IAM role to a process, with their `object_store` keys. Others are ignored: `quorate env`
 /// sets an endpoint and a key that are not the archive's.
 const ROLE_VARIABLES: [(&str, AmazonS3ConfigKey); 8] = [
     (

@@ -31,7 +31,7 @@ pub(crate) struct Description {
     pub(crate) replaces: Option<DataId>,
 }
 
-/// The name of one file of bytes: random, so that two writers of one name never write the same file.
+/// The name of an object's data file. It is random, so that two writers of one object name never write the same file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct DataId(String);
 
@@ -157,7 +157,7 @@ fn checksum(w: &Written) -> u32 {
 mod tests {
     use super::*;
 
-    /// A description as version 1 writes it: what is in archives must stay readable.
+    /// A metadata file in format 1, which existing archives hold and so must stay readable.
     const VERSION_1: &str = concat!(
         r#"{"format":"quorate-archive-object","version":1,"data":"000102030405060708090a0b0c0d0e0f","size_bytes":5,"#,
         r#""sha256":"0707070707070707070707070707070707070707070707070707070707070707","crc32":2853199394}"#

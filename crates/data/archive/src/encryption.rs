@@ -81,7 +81,7 @@ impl Archive {
         self
     }
 
-    /// Whether an object has the key that a new one named `to` would get. A copy keeps its source's key.
+    /// Whether an object has the encryption key that a new object named `to` would get. A copy keeps its source's key.
     ///
     /// # Errors
     /// When the object is missing, or the archive or the keys cannot be read.

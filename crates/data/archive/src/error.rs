@@ -52,7 +52,7 @@ pub enum ArchiveError {
         /// The error message from the OS or S3.
         detail: String,
     },
-    /// Permissions, credentials, or a bucket that is not there.
+    /// Access failed: permission denied, invalid credentials, or a missing bucket.
     #[error("{doing}: refused: {detail}")]
     Refused {
         /// The operation that failed.
@@ -154,7 +154,7 @@ pub(crate) fn is_not_found(error: &object_store::Error) -> bool {
         && !error.to_string().contains("NoSuchBucket")
 }
 
-/// Whether a device failed under a write, so that nothing can be said of what it holds.
+/// Whether a write failed with a device I/O error, which leaves the disk's content unknown.
 pub(crate) fn is_device_failure(error: &(dyn Error + 'static)) -> bool {
     chain(error).any(|e| {
         e.downcast_ref::<io::Error>()

@@ -1,4 +1,4 @@
-//! The local folder, where `object_store` leaves something to do: folders that survive a crash, durable removals.
+//! Adds the durability that `object_store` lacks for a local archive: fsyncs of new folders and of removals.
 //!
 //! `object_store` syncs a file, and the folder that it goes into, before it says that a write is done. It does not sync
 //! folders that another writer has just made, nor the folder of a file that it removes; both are done here.

@@ -11,7 +11,7 @@ impl Archive {
     /// Lists the names below `under/`, or all names, in order. Skips leftovers of crashes and foreign files.
     ///
     /// # Errors
-    /// [`ArchiveError::TooLarge`] when there are more than 100,000, or why the archive could not be asked.
+    /// [`ArchiveError::TooLarge`] when there are more than 100,000, or why the archive could not be listed.
     pub async fn list(&self, under: Option<&ObjectName>) -> Result<Vec<ObjectName>, ArchiveError> {
         let place = under.map_or("", ObjectName::as_str);
         let doing = format!("listing `{place}` ({self})");
@@ -38,7 +38,7 @@ impl Archive {
         Ok(names)
     }
 
-    /// The object that a key describes, if it describes one.
+    /// The object name for a metadata file's key; none for any other key.
     pub(crate) fn decide_name(&self, key: &str) -> Option<ObjectName> {
         let name = key.strip_prefix(self.prefix())?;
         name.strip_suffix(META_SUFFIX)?.parse().ok()

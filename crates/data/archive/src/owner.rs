@@ -1,4 +1,4 @@
-//! Object ownership in a shared archive. The data id carries its writer's mark, and only an owner deletes an object.
+//! Object ownership in a shared archive. The data id carries its writer's id (mark), and only an owner deletes an object.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use crate::description::DataId;
 use crate::error::ArchiveError;
 use crate::name::ObjectName;
 
-/// How long work waits for a process that has just started to learn what it owns.
+/// How long an operation waits, just after startup, for the process to learn which objects it owns.
 const CONFIRMATION_WAIT: Duration = Duration::from_secs(10);
 
 /// A process's identity as a writer, and the set of objects that it may delete.
@@ -16,7 +16,7 @@ const CONFIRMATION_WAIT: Duration = Duration::from_secs(10);
 pub struct Owner {
     /// The writer id that this process puts on the objects that it stores.
     pub mark: Option<u32>,
-    /// The marks of the objects that it owns, or why they are not known. Objects of older releases have no mark.
+    /// The writer ids whose objects this process owns, or why they are unknown. Objects of older releases have no writer id.
     pub owns: Result<BTreeSet<Option<u32>>, String>,
 }
 
@@ -35,7 +35,7 @@ impl Archive {
         self.owner().send_replace(owner);
     }
 
-    /// The marks of the objects that this process owns. Waits briefly if they are not known yet.
+    /// The writer ids whose objects this process owns. Waits briefly if they are not known yet.
     ///
     /// # Errors
     /// [`ArchiveError::Unreachable`] while they are not known.
@@ -46,7 +46,7 @@ impl Archive {
         drop(tokio::time::timeout(CONFIRMATION_WAIT, known).await);
         let owns = self.owner().borrow().owns.clone();
         if owns.is_err() {
-            // An unfit bucket is the root cause, and gives the better error.
+            // A bucket that failed its health check is the root cause, and gives the better error.
             self.check_fit()?;
         }
         owns.map_err(|detail| ArchiveError::Unreachable {

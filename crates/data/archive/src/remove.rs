@@ -1,4 +1,4 @@
-//! Removing an object: first its description, durably, then its bytes.
+//! Object deletion: first the metadata file, durably, then the data file.
 
 use object_store::ObjectStoreExt;
 
@@ -9,7 +9,7 @@ impl Archive {
     /// Removes an object; fine when it is gone. It does not come back after a crash. An object of another owner stays.
     ///
     /// # Errors
-    /// [`ArchiveError::Corrupt`] when the description cannot be read: the object stays, for inspection. Else why the archive
+    /// [`ArchiveError::Corrupt`] when the metadata file cannot be read: the object stays, for inspection. Else why the archive
     /// could not be used.
     pub async fn remove(&self, name: &ObjectName) -> Result<(), ArchiveError> {
         self.check_writable("removing", name)?;

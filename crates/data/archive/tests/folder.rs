@@ -33,7 +33,7 @@ impl Stage {
         self.path(name)
     }
 
-    /// The only file of an object's bytes.
+    /// The path of an object's only data file.
     fn data(&self, name: &str) -> PathBuf {
         let mut files = fs::read_dir(self.root().join(format!("{name}.data"))).unwrap();
         let only = files.next().unwrap().unwrap().path();
@@ -50,7 +50,7 @@ fn name(text: &str) -> ObjectName {
     text.parse().unwrap()
 }
 
-/// Bytes of a little more than two parts, no two stretches alike.
+/// Non-repeating test data, slightly larger than two upload parts.
 fn three_parts() -> Vec<u8> {
     (0..(2 * PART_BYTES + 12_345) as u32)
         .map(|n| (n.wrapping_mul(2_654_435_761) >> 13) as u8)

@@ -1,9 +1,9 @@
 //! Tracks which ranges of a log are archived.
 //!
 //! Invariants
-//! - A run lists only archived files: they are stored before they are counted.
+//! - A run (one archiver's series of log files) lists only files that are already stored.
 //! - Within a chain nothing of the log is missing: each run begins where the one before ended.
-//! - `until` of a chain rises; what was acknowledged before it lies at or below the chain's end.
+//! - A chain's `until` time only rises. Every write acknowledged before it lies at or below the chain's end position.
 //!
 //! `P` is a log position. Positions are ordered, and those of a later chain are higher.
 
@@ -22,7 +22,7 @@ pub struct LogChain<P> {
     pub until: UnixMillis,
     /// The volume's number of protection groups at the chain's end; 1 for a database without them.
     pub groups: u32,
-    /// Its files, oldest first; at least one run.
+    /// The chain's log files, grouped by archive folder, oldest first. Never empty.
     pub runs: Vec<LogRun<P>>,
     /// Why the chain ended; none while it is open.
     pub ended: Option<String>,
@@ -96,7 +96,7 @@ impl<P: Copy> ArchivedFile<P> {
     }
 }
 
-/// The chain that has not ended, if any.
+/// The archived log chain that is still being appended to, if any.
 #[must_use]
 pub fn open_chain<P>(chains: &[LogChain<P>]) -> Option<&LogChain<P>> {
     chains.last().filter(|chain| chain.ended.is_none())
@@ -171,7 +171,8 @@ pub fn end_chain<P>(chains: &mut [LogChain<P>], why: &str) -> bool {
     true
 }
 
-/// Drops each chain's oldest runs, through the last run that has a missing file. True if this removed the open chain.
+/// Drops each log chain's oldest runs (folders of log files), through the last one with a missing file. True if this removed the
+/// open chain.
 #[must_use]
 pub fn cut_missing<P>(chains: &mut Vec<LogChain<P>>, missing: &BTreeSet<String>) -> bool {
     let was_open = open_chain(chains).is_some();

@@ -21,13 +21,13 @@ use quorate_base::UnixMillis;
 use crate::packs::is_within;
 
 const MAGIC: &[u8] = b"quorate-log-piece 1\n";
-/// Maximum size of a piece's header. Real headers are far smaller.
+/// Maximum size of an archived log file's header. Real headers are far smaller.
 const HEADER_BYTES_MAX: u32 = 16 << 20;
 
-/// Maximum bytes of log in one piece, which a restore reads at once.
+/// Maximum bytes of log in one archived file (piece), which a restore reads at once.
 pub const PIECE_BYTES_MAX: u64 = 64 << 20;
 
-/// Why a piece could not be written or read.
+/// Why an archived WAL or binlog file (piece) could not be written or read.
 #[derive(Debug, thiserror::Error)]
 pub enum PieceError {
     /// Reading or writing failed.
@@ -46,7 +46,7 @@ pub enum PieceError {
     Damaged(String),
 }
 
-/// A part of one file.
+/// A byte range of one WAL or binlog file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Slice {
     /// The file's name: relative, of plain parts.
@@ -62,21 +62,21 @@ pub struct Slice {
 pub struct PieceHeader {
     /// Identifies the database whose log this is.
     pub of: String,
-    /// Its number in its folder.
+    /// The archived log file's sequence number in its folder.
     pub number: u64,
-    /// The piece holds a transaction that committed at or after this time; none if unknown.
+    /// This archived log file holds a transaction that committed at or after this time; none if unknown.
     pub marked_at: Option<UnixMillis>,
-    /// Transactions that first appear in this piece were acknowledged after this time; none if unknown.
+    /// Transactions that first appear in this archived log file were acknowledged after this time; none if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follows: Option<UnixMillis>,
     /// If a new primary's log begins here: the engine's position at which the previous primary's log was abandoned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_at: Option<u64>,
-    /// Its parts, in the order of the log.
+    /// The byte ranges of log files that the piece holds, in log order.
     pub slices: Vec<Slice>,
 }
 
-/// Writes a piece to `to`, from the files in which its slices are found. Blocks.
+/// Writes an archived log file (piece) to `to`, copying the header's byte ranges from the server's log files. Blocks.
 ///
 /// # Errors
 /// [`PieceError::Gone`] when a file was removed or replaced before all of it was read.
@@ -116,7 +116,7 @@ fn copy_slice(slice: &Slice, path: &Path, out: &mut impl Write) -> Result<(), Pi
     }
 }
 
-/// A piece that is read.
+/// A reader of one archived WAL or binlog file (piece).
 pub struct PieceReader {
     /// The piece's metadata.
     pub header: PieceHeader,
@@ -124,7 +124,7 @@ pub struct PieceReader {
 }
 
 impl PieceReader {
-    /// Opens a piece and reads its header. Blocks.
+    /// Opens an archived log file and reads its header. Blocks.
     ///
     /// # Errors
     /// [`PieceError::Io`], [`PieceError::Damaged`].
@@ -152,7 +152,7 @@ impl PieceReader {
         Ok(PieceReader { header, from })
     }
 
-    /// Extracts each slice into its file in `folder`, at its offset. Blocks.
+    /// Extracts each archived byte range into its log file in `folder`, at its offset. Blocks.
     ///
     /// # Errors
     /// [`PieceError::Io`], [`PieceError::Damaged`]: what was written then is of no use.

@@ -1,7 +1,7 @@
 //! Decides when to take base backups, which times are restorable, and which backups have expired.
 //!
-//! A point in time can be restored when the chain of log that it lies in has a base before it. Retention counts back from the
-//! last restorable time, so a database that was switched off keeps what it had until something newer can be restored.
+//! A point in time can be restored when the chain of log that it lies in has a base backup before it. Retention counts back from
+//! the last restorable time, so a database that was switched off keeps what it had until something newer can be restored.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::chain::{LogChain, LogRun, open_chain};
 
 /// Backoff after a failed base backup.
 pub const BASE_PAUSE_MS: u64 = 600_000;
-/// A base is taken outside the window, too, when the newest one is older than this: the window was missed.
+/// If the newest base backup is older than this, the backup window was missed, and a backup is taken outside it.
 pub const BASE_AGE_MAX_MS: u64 = 25 * 3_600_000;
 const DAY_MS: u64 = 24 * 3_600_000;
 
@@ -26,7 +26,7 @@ pub struct Base<P> {
     pub at: UnixMillis,
 }
 
-/// Whether a base is to be taken. `newest` is when the newest base was begun, and whether it failed.
+/// Whether a base backup is due. `newest` is the start time of the latest one, and whether it failed.
 #[must_use]
 pub fn is_base_due<P: Copy + Default + Ord>(
     chains: &[LogChain<P>],
@@ -118,7 +118,7 @@ fn of_chain<'a, P: Copy + Default + Ord>(
 /// The base backup and log that a point-in-time restore needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RestorePlan<P> {
-    /// The base's identifier.
+    /// The base backup's identifier.
     pub base: String,
     /// The log to replay. It may start before the base backup.
     pub runs: Vec<LogRun<P>>,
@@ -129,7 +129,7 @@ pub struct RestorePlan<P> {
 /// Why a point in time cannot be restored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unrestorable {
-    /// There is no base with its log yet.
+    /// No base backup with archived log exists yet.
     Nothing,
     /// The target is before this earliest restorable time.
     TooEarly(UnixMillis),
@@ -183,11 +183,11 @@ pub fn decide_restore<P: Copy + Default + Ord>(
 /// Backups that are past retention.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Expired<P> {
-    /// Bases, by their identifiers.
+    /// The identifiers of the expired base backups.
     pub bases: Vec<String>,
-    /// Folders of log.
+    /// The archive folders of expired log files.
     pub folders: BTreeSet<String>,
-    /// The chains that are left.
+    /// The archived log chains that remain.
     pub chains: Vec<LogChain<P>>,
 }
 

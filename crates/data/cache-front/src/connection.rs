@@ -50,11 +50,12 @@ pub(crate) async fn carry(mut client: TcpStream, shared: &Shared) -> io::Result<
 /// A connection's state, as its requests have changed it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Standing {
-    /// The durability gate's era in which the connection first accessed data. From then on its replies wait at the gate.
+    /// The engine's data generation (era) when the connection first accessed data. From then on its replies wait until writes are
+    /// durable.
     gated_since: Option<u64>,
     /// When its login runs out.
     ends_at: Option<Instant>,
-    /// The other end, if the cache is serverless.
+    /// The kind of peer, such as a client or a replica. Used only for a serverless cache.
     peer: Peer,
 }
 

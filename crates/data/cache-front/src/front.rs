@@ -1,4 +1,4 @@
-//! The listener, on a thread of its own: no byte waits for another thread to be woken.
+//! The front proxy's listener. It runs on a single dedicated thread, so relaying needs no cross-thread wakeups.
 //!
 //! Invariant: the port closes when the engine dies. Others take a closed port as proof of a death, and an open one as a sign of life.
 
@@ -41,7 +41,7 @@ pub enum Protocol {
     Memcached,
 }
 
-/// The state that all connections of a front share.
+/// The state that all connections of a front proxy share.
 pub(crate) struct Shared {
     pub(crate) engine: PathBuf,
     pub(crate) protocol: Protocol,
@@ -50,7 +50,7 @@ pub(crate) struct Shared {
     pub(crate) meter: Arc<Meter>,
 }
 
-/// An open front. Dropping it closes the port and all connections.
+/// A running proxy in front of a cache engine. Dropping it closes the port and all connections.
 pub struct Front {
     shared: Arc<Shared>,
     stop: CancellationToken,
@@ -58,8 +58,8 @@ pub struct Front {
 }
 
 impl Front {
-    /// Starts a proxy for the engine at the Unix socket `engine`. A durable front holds back replies with data until `set_duty`
-    /// is called.
+    /// Starts a proxy for the engine at the Unix socket `engine`. For a durable cache it holds back replies with data until
+    /// `set_duty` is called.
     ///
     /// # Errors
     /// When the address cannot be bound, or no thread can be started.
@@ -101,13 +101,13 @@ impl Front {
         })
     }
 
-    /// False once the front has shut itself down because its engine was unreachable.
+    /// False once the proxy has shut itself down because its engine was unreachable.
     #[must_use]
     pub fn is_open(&self) -> bool {
         !self.stop.is_cancelled()
     }
 
-    /// Replaces the policy.
+    /// Replaces the proxy's settings for TLS, logins and auto discovery.
     pub fn set_policy(&self, policy: Policy) {
         self.shared.meter.set_limit(policy.ecpus_per_second());
         self.shared.policy.send_replace(policy);
@@ -119,7 +119,7 @@ impl Front {
         &self.shared.meter
     }
 
-    /// Sets the servers whose acknowledgements a durable front's replies wait for.
+    /// Sets the engine's replication role, and so the servers whose acknowledgements a durable cache's replies wait for.
     pub fn set_duty(&self, duty: Duty) {
         if let Some(gate) = &self.shared.gate {
             gate.set_duty(duty);
@@ -138,7 +138,7 @@ impl Front {
 impl Drop for Front {
     fn drop(&mut self) {
         self.stop.cancel();
-        // Wait until the listener thread has released the port: the next front may bind it at once.
+        // Wait until the listener thread has released the port: the next proxy may bind it at once.
         if self.thread.take().is_some_and(|t| t.join().is_err()) {
             tracing::error!("a front's thread panicked");
         }
@@ -151,7 +151,8 @@ fn run(socket: Socket, shared: &Arc<Shared>, stop: &CancellationToken) -> io::Re
         .build()?;
     runtime.block_on(async {
         let listener = TcpListener::from_std(socket.into())?;
-        // As a task, the gate is scheduled after the connections, so one round confirms all of their replies.
+        // As a task, the durability gate is scheduled after the connections, so one round of replica acknowledgements releases
+        // all their replies.
         tokio::spawn(crate::gate::keep(shared.clone()));
         tokio::select! {
             () = stop.cancelled() => Ok(()),

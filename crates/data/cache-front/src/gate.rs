@@ -1,11 +1,13 @@
 //! The durability gate: holds replies until every write that they may expose is on the disks of the in-sync replicas.
 //!
-//! A reply cannot show what was written after it was read from the engine. So it waits for one round that begins after that read,
-//! and needs no parsing. All replies that wait share the round.
+//! A reply cannot show what was written after it was read from the engine. So it waits for one round of replica acknowledgements
+//! that begins after that read, and needs no parsing. All replies that wait share the round.
 //!
 //! Invariants
-//! - A round succeeds only if every replica of the duty has confirmed the offset that the engine had when the round began.
-//! - No reply passes in another era than its connection's: what it shows may belong to a history that was given up.
+//! - A confirmation round succeeds only if every promotable replica has confirmed the offset that the engine had when the round
+//!   began.
+//! - No reply is released after its connection's era (data generation) has ended: it may show data from an abandoned replication
+//!   history.
 
 use std::io;
 use std::net::SocketAddr;
@@ -20,14 +22,14 @@ use tokio::time::sleep;
 use crate::front::{Protocol, Shared};
 use crate::probe::{Position, Probe};
 
-/// Pause after an attempt that could confirm nothing.
+/// Backoff after a failed attempt to confirm that writes are durable.
 const RETRY: Duration = Duration::from_millis(5);
 
 /// Callback that sends a request through the primary's durability gate. True if it answered as a primary: everything that it
 /// replicated before is then durable.
 pub type Confirm = Arc<dyn Fn() -> Pin<Box<dyn Future<Output = bool> + Send>> + Send + Sync>;
 
-/// The servers that replies wait for.
+/// The engine's replication role, with the servers that must confirm writes before replies are released.
 #[derive(Clone, Default)]
 pub enum Duty {
     /// The engine's role is unknown, so replies wait.
@@ -58,7 +60,7 @@ pub enum Duty {
 struct Progress {
     /// Raised whenever the engine's data may have been replaced.
     era: u64,
-    /// The last successful confirmation round.
+    /// The number of the last round that confirmed writes as durable.
     round: u64,
 }
 
@@ -73,7 +75,7 @@ pub(crate) struct Gate {
 impl Gate {
     pub(crate) fn set_duty(&self, duty: Duty) {
         self.duty.send_replace(duty);
-        // Wake the gate, so that it notices a role change before new clients connect.
+        // Wake the durability gate's task, so that it notices a role change before new clients connect.
         self.wanted.notify_one();
     }
 
@@ -81,7 +83,8 @@ impl Gate {
         self.progress.borrow().era
     }
 
-    /// Waits for a confirmation round that starts after this call. False if `era` is over.
+    /// Waits until all writes before this call are confirmed durable. False if the engine's data may have been replaced since
+    /// `era`.
     pub(crate) async fn pass(&self, era: u64) -> bool {
         let round = self.begun.load(Ordering::SeqCst) + 1;
         self.wanted.notify_one();
@@ -91,7 +94,7 @@ impl Gate {
     }
 }
 
-/// Runs the confirmation rounds of a front's durability gate, if it has one.
+/// Runs the loop that confirms writes as durable and releases held replies. Does nothing unless the cache is durable.
 pub(crate) async fn keep(shared: Arc<Shared>) {
     let (Some(gate), Protocol::DurableRedis { account, password }) =
         (&shared.gate, &shared.protocol)
@@ -121,11 +124,11 @@ pub(crate) async fn keep(shared: Arc<Shared>) {
 struct GateDriver<'g> {
     gate: &'g Gate,
     duty: watch::Receiver<Duty>,
-    /// The era's epoch, and the replication ID that a replica follows in it.
+    /// The shard's current epoch, and the replication ID that the engine follows if it is a replica.
     role: (u64, Option<String>),
     /// The replication ID and offset up to which the currently required servers have confirmed all writes.
     safe: Option<(String, u64)>,
-    /// Whether clients wrote during the last round. The next one then needs the replicas for sure.
+    /// Whether clients wrote during the last confirmation round. If so, the next round certainly has to wait for replicas.
     is_busy: bool,
 }
 

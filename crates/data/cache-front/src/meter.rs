@@ -16,23 +16,23 @@ const DEBT_SECONDS_MAX: i64 = 10;
 const WAIT_MAX: Duration = Duration::from_millis(100);
 const MICROS: i128 = 1_000_000;
 
-/// The totals of one front since it opened.
+/// A front proxy's ECPU and throttling totals since it started.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Usage {
-    /// ECPUs that its own clients used.
+    /// ECPUs used by the clients of this cache node.
     pub ecpus: u64,
     /// Commands that had to wait for the limit.
     pub throttled_commands: u64,
 }
 
-/// The price of some requests.
+/// The ECPU cost of a batch of requests.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Cost {
     pub(crate) commands: u64,
     pub(crate) bytes: u64,
 }
 
-/// The meter of one front.
+/// Counts and rate-limits ECPUs in one node of a serverless cache.
 #[derive(Debug, Default)]
 pub struct Meter {
     account: Mutex<Account>,
@@ -77,7 +77,7 @@ impl Meter {
         }
     }
 
-    /// Takes over the balance that the primary's front answered to [`SETTLE_COMMAND`](crate::SETTLE_COMMAND).
+    /// On a replica, adopts the ECPU balance that the primary returned for [`SETTLE_COMMAND`](crate::SETTLE_COMMAND).
     pub fn adopt_balance(&self, balance: i64) {
         if let Some(budget) = &mut self.account().budget {
             (budget.balance, budget.filled_at) = (balance, Instant::now());
@@ -104,7 +104,7 @@ impl Meter {
         }
     }
 
-    /// Waits until the budget is out of debt, and charges the requests.
+    /// Waits until the ECPU balance is no longer negative, and charges the requests.
     pub(crate) async fn admit(&self, cost: Cost) {
         if cost.commands == 0 {
             return self.charge(cost.bytes);
@@ -131,7 +131,7 @@ impl Meter {
         }
     }
 
-    /// The time until the debt is paid; none without debt.
+    /// The time until a negative ECPU balance has refilled to zero; none if it is not negative.
     fn debt(&self) -> Option<Duration> {
         let mut account = self.account();
         let budget = account.budget.as_mut()?;

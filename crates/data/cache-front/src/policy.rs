@@ -1,4 +1,4 @@
-//! A front's policy: TLS, logins and auto discovery.
+//! A front proxy's policy: TLS, logins and auto discovery.
 
 use std::io;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::memcached::Nodes;
 
-/// A front's settings. They apply to new connections, and to the next login or discovery request of open ones.
+/// A front proxy's settings. They apply to new connections, and to the next login or discovery request of open ones.
 #[derive(Clone, Default)]
 pub struct Policy {
     /// Whether clients may connect without TLS.
@@ -22,11 +22,11 @@ pub struct Policy {
     pub logins: Option<Logins>,
     /// The answer to Memcached's auto discovery.
     pub nodes: Option<Nodes>,
-    /// None for a node-based cache. A running front never switches between the two kinds.
+    /// None for a node-based cache. A running proxy never switches between the two kinds.
     pub serverless: Option<Arc<Serverless>>,
 }
 
-/// The facts that the front of a serverless cache needs.
+/// The settings of a serverless cache's front proxy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Serverless {
     /// Hexadecimal digits that the ids of its nodes begin with.
@@ -52,7 +52,7 @@ impl Policy {
 /// Takes the user, the password and whether the connection has TLS. Returns the login that the engine gets instead, if any.
 pub type Logins = Arc<dyn Fn(Option<&[u8]>, &[u8], bool) -> Option<Login> + Send + Sync>;
 
-/// A login that replaces a client's.
+/// The credentials that the proxy sends to the engine in place of the client's.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Login {
     /// The engine's user.

@@ -9,12 +9,12 @@ use tokio::net::UnixStream;
 
 use crate::requests::encode;
 
-/// After this time the gate checks whether it still has to wait for the same replicas.
+/// Timeout of one `WAIT` command. The durability gate then checks whether it still needs the same replicas.
 const WAIT_MS: u32 = 50;
 /// The size of `REPLCONF GETACK *`, which `WAIT` adds to the replication stream.
 const GETACK_BYTES: u64 = 37;
 
-/// The fields of `INFO replication stats` that the gate goes by.
+/// The fields of `INFO replication stats` that the durability gate uses.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Position {
     /// The replication ID to which offsets refer.
@@ -70,9 +70,9 @@ fn replica(line: &str) -> Option<(SocketAddr, u64)> {
     (field("state=")? == "online").then_some((at, field("offset=")?.parse().ok()?))
 }
 
-/// The outcome of asking the replicas to confirm.
+/// The result of asking the replicas to acknowledge a replication offset.
 pub(crate) struct Confirmation {
-    /// The offset that they were asked for.
+    /// The replication offset that the replicas were asked to acknowledge.
     pub(crate) offset: u64,
     pub(crate) after: Position,
 }

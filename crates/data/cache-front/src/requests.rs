@@ -4,7 +4,7 @@
 
 use crate::policy::Login;
 
-/// The longest line or login that is held back. The engines refuse longer lines too.
+/// The longest line or login that is buffered. The engines refuse longer lines too.
 pub(crate) const HELD_BYTES_MAX: usize = 64 << 10;
 /// `HELLO 3 AUTH user password SETNAME name`
 const LOGIN_WORDS_MAX: usize = 7;
@@ -217,7 +217,8 @@ mod tests {
         encode(&text.split(' ').map(str::as_bytes).collect::<Vec<_>>())
     }
 
-    /// The bytes that the engine gets, and whether data was touched. It must not depend on how the bytes are cut.
+    /// Returns the bytes forwarded to the engine, and whether a command accessed data. Neither may depend on how the input is
+    /// split.
     fn passed(input: &[u8]) -> (Vec<u8>, bool) {
         let mut check = |_: Option<&[u8]>, password: &[u8]| {
             (password == b"token").then(|| Login {

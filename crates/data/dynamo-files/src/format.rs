@@ -1,4 +1,4 @@
-//! The kinds of files.
+//! File formats and compression for exports and imports.
 
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +34,7 @@ impl Encoding {
         }
     }
 
-    /// Adds a line that has these fields, whose names are plain words.
+    /// Appends one line of an export file, with these fields. Their names must need no escaping.
     pub fn write_line(self, members: &[(&str, Item)], out: &mut Vec<u8>) {
         match self {
             Encoding::Json => json::write_line(members, out),
@@ -46,7 +46,7 @@ impl Encoding {
 /// The format of a file's content.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Format {
-    /// Items as exports have them.
+    /// Items with typed attributes, as exports write them.
     Typed(Encoding),
     /// Rows.
     Csv {

@@ -16,7 +16,7 @@ const TEXT_BYTES_MAX: usize = 8 << 20;
 
 /// A longer line is read in parts: some programs write all items of a file on one line.
 const PART_BYTES: u64 = 64 << 10;
-/// Readers see this far ahead in a line, which is more than any token but a string has.
+/// The parsers' lookahead within a line. Only a string token can be longer.
 const AHEAD_BYTES: usize = 1 << 10;
 
 /// The line on which an item begins, and the item or its parse error.

@@ -26,7 +26,7 @@ pub(crate) struct Record {
 pub(crate) struct Records<R> {
     from: R,
     delimiter: u8,
-    /// The lines that a malformed record ran into.
+    /// Lines that a malformed record consumed, queued to be parsed again.
     again: VecDeque<Vec<u8>>,
     line: u64,
 }

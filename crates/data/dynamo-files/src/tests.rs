@@ -1,4 +1,4 @@
-//! Files as exports write them, as people save them, and rubbish.
+//! Tests with exported, hand-saved and malformed files.
 
 use std::io::{self, Cursor};
 

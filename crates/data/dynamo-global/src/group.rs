@@ -1,4 +1,4 @@
-//! The members of a global table, as one region knows them. Pure.
+//! The regional replicas (members) of a global table, as one region knows them. Pure.
 //!
 //! No region is above the others. A member's state only moves forward, so two lists merge to the same one in any order.
 
@@ -20,7 +20,7 @@ pub enum MemberState {
     Leaving,
     /// Its region has another table of that name.
     Failed,
-    /// It has left, or was given up.
+    /// The replica has left, or its region was declared lost.
     Gone,
 }
 
@@ -56,28 +56,28 @@ impl Member {
     }
 }
 
-/// All members that there ever were.
+/// All regional replicas of a global table, including former ones.
 pub type Members = BTreeMap<MemberId, Member>;
 
-/// A global table, seen from one member.
+/// A global table's membership, as one region's replica sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
-    /// This region's member.
+    /// The id of this region's replica.
     pub own: MemberId,
-    /// Whether a write needs a second region.
+    /// Whether the table has multi-region strong consistency: a write needs a second region's vote.
     pub is_strong: bool,
     /// All members, including former ones.
     pub members: Members,
 }
 
 impl Group {
-    /// This region's member.
+    /// This region's replica of the global table.
     #[must_use]
     pub fn here(&self) -> &Member {
         &self.members[&self.own]
     }
 
-    /// The other members that send and receive.
+    /// The other regions' replicas that take part in replication.
     #[must_use]
     pub fn peers(&self) -> BTreeSet<MemberId> {
         self.others()
@@ -86,7 +86,7 @@ impl Group {
             .collect()
     }
 
-    /// The other members that the API shows.
+    /// The other regions' replicas that the API shows.
     pub fn others(&self) -> impl Iterator<Item = (MemberId, &Member)> {
         let all = self.members.iter().map(|(id, member)| (*id, member));
         all.filter(|(id, member)| *id != self.own && member.state != MemberState::Gone)
@@ -116,14 +116,14 @@ impl Group {
         }
     }
 
-    /// Moves a member forward, unless it is further.
+    /// Advances a replica's lifecycle state, unless it is already further.
     pub fn advance(&mut self, id: MemberId, state: MemberState) {
         if let Some(member) = self.members.get_mut(&id) {
             member.state = member.state.max(state);
         }
     }
 
-    /// Has a member leave and delete its table.
+    /// Marks a replica as leaving, and its table for deletion afterwards.
     pub fn delete(&mut self, id: MemberId) {
         if let Some(member) = self.members.get_mut(&id) {
             member.deletes = true;

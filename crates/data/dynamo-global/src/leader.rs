@@ -11,7 +11,7 @@ use quorate_dynamo_store::{
 
 use crate::messages::{Ask, Reply};
 
-/// Why a step failed. Only after `Unknown` may it still have taken effect.
+/// Why a replication operation failed. Only after `Unknown` may it still have taken effect.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Trouble {
     /// The partition has split.
@@ -81,8 +81,8 @@ pub trait Leader: Sync {
     /// Whether it still takes itself for the leader.
     fn leads(&self) -> bool;
 
-    /// Whether every node of the region reads format 4. In strong mode the leader then numbers its writes, and relays other
-    /// regions' writes.
+    /// Whether every node of the region reads storage format 4. In strong mode the leader then gives each item's writes sequence
+    /// numbers, and relays other regions' writes.
     fn numbers_writes(&self) -> bool;
 
     /// Its node's clock.
@@ -91,7 +91,7 @@ pub trait Leader: Sync {
     /// A random time up to `max`.
     fn jitter(&self, max: Duration) -> Duration;
 
-    /// Ends once the state has changed after this call.
+    /// Resolves once the partition's state has changed after this call.
     fn changed(&self) -> impl Future<Output = ()> + Send;
 
     /// Read barrier: waits until everything committed before the call is applied.
@@ -112,7 +112,7 @@ pub trait Leader: Sync {
     fn ask(&self, to: MemberId, ask: &Ask) -> impl Future<Output = Result<Reply, Trouble>> + Send;
 }
 
-/// Commits an unconditional effect, which only a change of leader can reject.
+/// Commits an unconditional Raft log entry, which only a change of leader can reject.
 pub(crate) async fn carry_out(leader: &impl Leader, effect: ShareEffect) -> Result<(), Trouble> {
     let is_done = leader.commit(effect, None).await?;
     is_done

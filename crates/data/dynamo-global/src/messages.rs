@@ -11,7 +11,7 @@ pub enum Ask {
     Take(Vec<Version>),
     /// Paxos accept request: the ballot of the base version, and the proposed version derived from it.
     Accept(Ballot, Version),
-    /// Requests the recent ballots of these keys, which the caller may not have seen.
+    /// Requests the recent Paxos ballots of this key range, which the caller may not have seen.
     Recent(Span),
 }
 

@@ -1,9 +1,10 @@
 //! Every region applies every write of an item in strong mode, once and in order. So all their streams have the same records.
 //!
 //! Invariants
-//! - A write is offered only on top of the version that is the item at its proposer. It has the next number.
-//! - A region offers, accepts and takes a version only when it has made the write before it.
-//! - A region queues every write that it makes, whoever chose it. So whoever knows a version can supply all before it.
+//! - A region proposes a write only on top of the version that it has applied. The write gets the item's next sequence number.
+//! - A region proposes, accepts or applies a version only after it has applied the item's preceding write.
+//! - A region queues every write that it applies, whichever region proposed it. So a region that has a version can supply all
+//!   earlier ones.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,9 +18,10 @@ use crate::leader::{Leader, Trouble, until};
 /// How long an incoming version waits for the item's preceding write. It is shorter than the sender's RPC timeout.
 pub(crate) const PATIENCE: Duration = Duration::from_millis(800);
 
-/// Waits for the write before a version. False when it has not come by the deadline.
+/// Waits until the item's write that precedes `version` is applied. False if the deadline passes first.
 ///
-/// A region that was given up may have had the only copy of that write. From then on the version goes ahead without it.
+/// A lost region may have had the only copy of the preceding write. So once a replica has left, the version goes ahead at the
+/// deadline.
 pub(crate) async fn comes_in_turn(
     leader: &impl Leader,
     version: &Version,
@@ -64,7 +66,7 @@ pub(crate) async fn admit(
     await_turn(leader, offer).await
 }
 
-/// Applies a version that is known to be chosen. False if its ballot is no longer the promised one.
+/// Applies a version that Paxos has chosen. False if its ballot is no longer the promised one.
 pub(crate) async fn make_item(leader: &impl Leader, version: Version) -> Result<bool, Trouble> {
     let hold = leader.hold(std::slice::from_ref(&version.key)).await?;
     let effect = leader
@@ -73,13 +75,14 @@ pub(crate) async fn make_item(leader: &impl Leader, version: Version) -> Result<
     leader.commit(effect, Some(hold)).await
 }
 
-/// The versions of a page that a peer needs, in batches that have no item twice. The first has each item's oldest version.
+/// Splits the queued item versions that a peer region needs into batches that have no item twice. The first has each item's
+/// oldest version.
 pub(crate) fn batches(page: Vec<Queued>, to: MemberId) -> Vec<Vec<Version>> {
     let mut of_items: BTreeMap<ItemKey, Vec<Version>> = BTreeMap::new();
     let versions = page.into_iter().map(|queued| queued.version);
     for version in versions.filter(|version| version.stamp.member != to) {
         let earlier = of_items.entry(version.key.clone()).or_default();
-        // A newer version supersedes an unnumbered write, because no peer waits for those.
+        // A newer version supersedes a write without a per-item sequence number, because no peer waits for those.
         earlier.pop_if(|last| last.lineage.number() == 0);
         earlier.push(version);
     }

@@ -1,8 +1,8 @@
 //! One region's attempts to have a version of an item chosen: CASPaxos (Rystsov, 2018), with the three regions as acceptors.
 //!
-//! The proposer's own region is in every quorum, so both phases fit into one round trip. It promises at home and makes its offer
-//! from what it finds there. A peer that has accepted nothing later would have led to the same offer, so it promises and accepts at
-//! once. The own region accepts last, and the version is chosen with that.
+//! The proposer's own region is in every quorum, so both phases fit into one round trip. It promises locally, and bases its
+//! proposal on its locally accepted version. A peer that has accepted nothing later would have led to the same proposal, so it
+//! promises and accepts at once. The proposer's region accepts last, and the version is chosen with that.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ pub(crate) struct Proposer<'a, L> {
     latest: Option<Version>,
     round_trip: Duration,
     lost: u32,
-    /// Whether a peer was seen to make an offer at the same time.
+    /// Whether a peer region was seen to make a concurrent Paxos proposal.
     met_another: bool,
 }
 
@@ -44,7 +44,7 @@ impl<'a, L: Leader> Proposer<'a, L> {
         }
     }
 
-    /// Whether another region is at work on the item. One lost round may only mean that this region was behind.
+    /// Whether another region is writing the item concurrently. One lost Paxos round may only mean that this region was behind.
     pub(crate) fn is_contested(&self) -> bool {
         self.met_another || self.lost > 1
     }

@@ -14,10 +14,10 @@ use crate::standing::{Standing, Word};
 
 /// One region's replica of a global table, as any of its nodes reaches it.
 pub trait Table: Sync {
-    /// The partition that is believed to have a position.
+    /// The partition that is believed to own a hash position.
     fn partition_at(&self, position: u64) -> Option<PartitionId>;
 
-    /// Has the leader at a position run [`answer`].
+    /// Runs [`answer`], the handler of cross-region requests, on the leader of the partition that owns a hash position.
     fn answer_at(
         &self,
         position: u64,
@@ -25,7 +25,7 @@ pub trait Table: Sync {
         ask: Ask,
     ) -> impl Future<Output = Result<Reply, Trouble>> + Send;
 
-    /// Has the leader at a position run [`standing`](crate::standing()).
+    /// Queries replication progress ([`standing`](crate::standing())) from the leader of the partition that owns a hash position.
     fn standing_at(
         &self,
         position: u64,
@@ -36,7 +36,7 @@ pub trait Table: Sync {
 /// Routes a request to the partitions that own its keys. Partition boundaries differ between regions.
 ///
 /// # Errors
-/// When one of them does not answer.
+/// When one of the partitions does not answer.
 pub async fn deliver(table: &impl Table, from: MemberId, ask: Ask) -> Result<Reply, Trouble> {
     let versions = match ask {
         Ask::Take(versions) => versions,

@@ -1,4 +1,5 @@
-//! A gossip round, in which one region polls all others. It drives membership changes and advances the horizon.
+//! A gossip round, in which one region polls all others. It drives membership changes and advances the horizon for purging
+//! tombstones.
 
 use futures_util::future::join_all;
 
@@ -17,9 +18,9 @@ pub enum Heard {
     Present(Members, Option<Standing>),
 }
 
-/// Acts for one region's replica in gossip rounds. Two may run at once.
+/// The I/O that one region's replica of a global table needs for gossip with the other regions. Two may run at once.
 pub trait Envoy: Sync {
-    /// Durably merges these members' more advanced states. Returns the newest state.
+    /// Durably merges a list of replicas into the local one, keeping each replica's later lifecycle state. Returns the result.
     fn merge(&self, members: &Members) -> impl Future<Output = Result<Group, Trouble>> + Send;
 
     /// Sends the member list to a peer region, which merges it. A region that finds itself listed as being created creates its
@@ -30,7 +31,8 @@ pub trait Envoy: Sync {
         group: &Group,
     ) -> impl Future<Output = Result<Heard, Trouble>> + Send;
 
-    /// Runs [`table_standing`](crate::table_standing) under the newest plan.
+    /// Applies the newest replication plan to all local partitions, and returns their progress
+    /// ([`table_standing`](crate::table_standing)).
     fn settle(
         &self,
         clock: Time,
@@ -79,8 +81,8 @@ impl Rounds {
             .take()
             .filter(|(members, _)| *members == group.members)
             .map(|(_, time)| time);
-        // Advance all partitions to the highest known clock. Idle partitions would hold the horizon back, and a new replica's
-        // writes must be above the horizon.
+        // Advance all partitions to the highest known clock. Idle partitions would hold back the horizon for purging tombstones,
+        // and a new replica's writes must be above the horizon.
         let clock = others
             .iter()
             .map(|other| other.clock)

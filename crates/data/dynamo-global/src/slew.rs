@@ -1,7 +1,8 @@
 //! Keeps a hybrid clock running that is ahead of real time, as after some host's clock was ahead.
 //!
 //! Otherwise such a clock would only count writes until real time has caught up, so the region with more writes would win, and
-//! not the later write. Every leader moves it at half speed instead. Rounds align the regions, and real time still catches up.
+//! not the later write. Every leader moves it at half speed instead. Gossip rounds align the regions, and real time still catches
+//! up.
 
 use std::time::Duration;
 

@@ -10,7 +10,7 @@ use crate::leader::{Leader, Trouble, carry_out};
 use crate::receive::Table;
 use crate::upkeep::follow;
 
-/// The plan, clock and horizon that a partition applies before it reports its replication progress.
+/// The replication plan, clock and tombstone horizon that a partition applies before it reports its replication progress.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Word {
     /// The plan's revision.
@@ -26,9 +26,9 @@ pub struct Word {
 /// The replication progress of a partition, or of all partitions of a region.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Standing {
-    /// The highest clock.
+    /// The highest hybrid clock of the partitions.
     pub clock: Time,
-    /// Every peer has every write from here with a stamp below this, and no later write gets such a stamp.
+    /// Every peer region has all local writes with a timestamp below this, and no later write gets such a timestamp.
     pub delivered: Time,
     /// Peers whose backfill is incomplete.
     pub filling: BTreeSet<MemberId>,
@@ -36,11 +36,11 @@ pub struct Standing {
     pub is_drained: bool,
 }
 
-/// Applies the plan, clock and horizon to the partition that owns a hash position. Returns its replication progress and its last
-/// position.
+/// Applies the replication plan, clock and tombstone horizon to the partition that owns a hash position. Returns its replication
+/// progress and its last position.
 ///
 /// # Errors
-/// When the position is elsewhere, or the partition has no quorum.
+/// When another partition owns the hash position, or the partition has no quorum.
 pub async fn standing(
     leader: &impl Leader,
     position: u64,
@@ -60,8 +60,8 @@ pub async fn standing(
         )
         .await?;
     }
-    // Read the locks, then the queue, then the range. So a transaction that commits meanwhile shows in the queue, and a half that
-    // splits off is polled separately.
+    // Read the transaction locks, then the replication queue, then the hash range. So a transaction that commits meanwhile shows
+    // in the queue, and a half that splits off is polled separately.
     let is_locked = partition.stats().locks > 0;
     let sharing = partition.sharing();
     let range = partition.spec().range;
@@ -75,7 +75,7 @@ pub async fn standing(
         .map(|(member, _)| *member)
         .collect();
     let is_sent = sharing.needed() == sharing.next;
-    // A replica that leaves with its table queues nothing, and a later copy may still carry those writes.
+    // A replica that leaves but keeps its table stops queueing writes, and a later backfill may still carry those writes.
     let is_all_queued = filling.is_empty() && sharing.plan.stance != Stance::Apart;
     let delivered = match (is_all_queued, is_sent) {
         (true, true) => Some(sharing.clock.next()),

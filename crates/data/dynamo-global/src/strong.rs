@@ -1,4 +1,4 @@
-//! Writes and strong reads in strong mode.
+//! Writes and strongly consistent reads of a global table with multi-region strong consistency (strong mode).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,7 +24,7 @@ const WRITER_GRACE: Duration = Duration::from_millis(20);
 pub enum Written {
     /// The write is committed in two regions.
     Done(Box<WriteAnswer>),
-    /// The newest version of the item does not allow it.
+    /// The write is rejected against the item's newest version, as by a failed condition.
     Refused(WriteError),
     /// Another region wrote the item at the same time. This write is not made, and never will be.
     Conflict,
@@ -34,12 +34,12 @@ pub enum Written {
 #[derive(Default)]
 struct Offers {
     answers: BTreeMap<Ballot, WriteAnswer>,
-    /// The lineage on which the last proposal was based.
+    /// The Paxos history of the item version on which the last proposal was based.
     base: Lineage,
 }
 
 impl Offers {
-    /// The response of the proposal that a version's lineage includes, if any.
+    /// The response of whichever proposal is part of a version's write history (`lineage`), if any.
     fn within(&self, lineage: &Lineage) -> Result<Option<Written>, Trouble> {
         let first = self.answers.keys().next();
         let Some(own) = first.and_then(|first| {

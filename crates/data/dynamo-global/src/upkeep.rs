@@ -13,10 +13,10 @@ use crate::send::{Progress, Sender};
 use crate::slew::slew;
 use crate::strong::finish;
 
-/// Interval for polling the plan and the leadership.
+/// Interval for polling the replication plan and the leadership.
 const POLL_EVERY: Duration = Duration::from_millis(100);
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
-/// A ballot that is pending for this long counts as abandoned by its writer.
+/// A Paxos ballot that is pending for this long counts as abandoned by its writer.
 const ORPHANED_AFTER: Duration = Duration::from_secs(3);
 
 /// Applies a replication plan to the partition, unless it has that revision or a later one.
@@ -30,7 +30,7 @@ pub async fn follow(leader: &impl Leader, revision: u64, plan: &Plan) -> Result<
     Ok(())
 }
 
-/// Whether [`keep`] has something to do.
+/// Whether the partition has replication or purging work for [`keep`].
 #[must_use]
 pub fn has_work(sharing: &Sharing) -> bool {
     !sharing.peers.is_empty() || sharing.has_waste()

@@ -31,7 +31,7 @@ pub enum JsonError {
     /// AWS answers `ValidationException`.
     #[error(transparent)]
     Validation(#[from] ValidationError),
-    /// No JSON, or not the shape of the request; the text is serde's and for the log: AWS says nothing.
+    /// Invalid JSON, or the wrong shape for the request. The text is serde's and is only logged: AWS returns no message.
     #[error("{0}")]
     Syntax(String),
 }

@@ -165,7 +165,7 @@ impl KeySchema {
         self.check_sizes(item)
     }
 
-    /// As `check_filled`, of the index `index`.
+    /// As `check_filled`, for the index `index`: rejects empty key attributes.
     ///
     /// # Errors
     /// When an index key attribute is empty, with AWS's message.
@@ -187,7 +187,7 @@ impl KeySchema {
         self.check_sizes(item)
     }
 
-    /// Checks that no key attribute that is there is empty.
+    /// Rejects key attributes that are present but empty.
     ///
     /// # Errors
     /// When a key attribute is empty, with AWS's message.

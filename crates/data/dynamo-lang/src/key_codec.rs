@@ -52,7 +52,7 @@ pub fn encode_prefix(prefix: &[u8]) -> Vec<u8> {
 /// Reads one value from the front of `bytes`, and moves `bytes` behind it.
 ///
 /// # Errors
-/// When there is none of that type.
+/// When the bytes do not start with an encoded value of that type.
 pub fn decode(kind: ScalarType, bytes: &mut &[u8]) -> Result<AttributeValue, DamagedKey> {
     Ok(match kind {
         ScalarType::S => {

@@ -51,7 +51,7 @@ impl Number {
     /// `digits` × 10^`exponent`.
     ///
     /// # Errors
-    /// When it has too many digits or is out of range.
+    /// When the number has too many digits or is out of range.
     pub fn from_parts(digits: i128, exponent: i32) -> Result<Number, NumberError> {
         Number::from_magnitude(digits < 0, digits.unsigned_abs(), exponent)
     }
@@ -105,7 +105,7 @@ impl Number {
     /// The exact sum.
     ///
     /// # Errors
-    /// When it cannot be held in 38 digits or in the range.
+    /// When the result cannot be held in 38 digits or in the range.
     pub fn checked_add(&self, other: &Number) -> Result<Number, NumberError> {
         let (high, low) = if self.exponent >= other.exponent {
             (self, other)
@@ -119,8 +119,8 @@ impl Number {
             return Ok(*low);
         }
         let shift = u32::try_from(high.exponent - low.exponent).expect("high has the greater one");
-        // The aligned form can pass 38 digits, and even an i128, where the result has fewer. A u128 holds it: where it
-        // does not, the result is longer than 38 digits too, for `low` is shorter.
+        // After aligning the exponents, an operand can exceed 38 digits, and even an i128, although the result has fewer. If it
+        // overflows a u128, the result exceeds 38 digits too, because `low` is shorter.
         let scaled = 10_u128
             .checked_pow(shift)
             .and_then(|scale| high.digits.unsigned_abs().checked_mul(scale))

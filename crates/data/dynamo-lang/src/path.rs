@@ -1,4 +1,4 @@
-//! A document path: an attribute and the way into it.
+//! A document path: a top-level attribute, followed by map keys and list indexes.
 
 use serde::{Deserialize, Serialize};
 

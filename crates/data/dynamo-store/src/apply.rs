@@ -1,4 +1,4 @@
-//! Applies effects on every replica, in log order.
+//! Applies a partition's Raft log entries (effects) on every replica, in log order.
 //!
 //! Invariants: the outcome depends on the effects alone, so all replicas have the same rows; the rows and the applied log
 //! position are written in one batch; an effect that cannot be read stops the partition, for skipping it would make replicas
@@ -233,7 +233,7 @@ impl Work<'_> {
         Ok(())
     }
 
-    /// Puts the item's row for a global index into the outbox, when it has one.
+    /// Queues the item's GSI row in the outbox, if the item belongs in that index.
     pub(crate) fn send_item(&mut self, index: u16, base_position: u64, record: &Record) {
         let described = std::sync::Arc::clone(&self.described);
         let Some(index) = described.spec.global_index(index) else {

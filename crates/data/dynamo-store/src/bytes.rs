@@ -1,4 +1,4 @@
-//! Bytes that serialise at once, not one by one.
+//! A byte string that serde encodes as one block instead of byte by byte.
 
 use std::fmt;
 

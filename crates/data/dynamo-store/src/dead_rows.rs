@@ -1,7 +1,8 @@
 //! Deleted rows stay in the database's files as tombstones, and every read of their range walks over them.
 //!
-//! Two things bound that cost. A page ends after so many of them. And the files are rewritten once they are a large part of all rows,
-//! or have ended a page: the database alone drops them only when later writes push them to its last level.
+//! Two things bound the cost of tombstones. A result page ends after a fixed number of them. And the files are compacted once
+//! tombstones are a large share of all rows, or have ended a page. By itself, fjall drops them only when later writes push them
+//! to its last level.
 
 use std::ops::{Bound, Range};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -23,7 +24,7 @@ const NO_ROW: [u8; 1] = [u8::MAX];
 /// In-memory tombstone statistics, which the database's files do not record.
 #[derive(Debug, Default)]
 pub(crate) struct DeadRows {
-    /// Rows removed since the last rewrite. Some of their tombstones are still in memory.
+    /// Rows removed since the last major compaction. Some of their tombstones are still in memory.
     removed: AtomicU64,
     /// Whether tombstones have slowed a read since the last compaction.
     are_in_the_way: AtomicBool,

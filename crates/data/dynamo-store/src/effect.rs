@@ -43,7 +43,7 @@ pub enum Effect {
         /// The entries from `outbox` that belong to this partition.
         entries: Vec<OutboxEntry>,
     },
-    /// Batches of this source with a lower generation are refused from here on.
+    /// Makes a GSI partition reject this base partition's batches from a lower generation, that is, from before its split.
     Fence {
         /// The base partition and its lowest accepted generation.
         source: SourceId,
@@ -186,7 +186,7 @@ impl OutboxEntry {
 }
 
 impl Effect {
-    /// The effect as the log carries it.
+    /// Serializes the effect for the Raft log.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         record::encode(self)
@@ -207,7 +207,7 @@ impl Effect {
     }
 }
 
-/// The result of applying one effect. The same on every replica.
+/// The result of applying one Raft log entry. The same on every replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     /// Done.

@@ -27,7 +27,7 @@ impl Partition {
     /// to be held until it is applied or known to be lost.
     ///
     /// # Errors
-    /// When the write is refused, belongs elsewhere, or the store failed.
+    /// When the write is refused, belongs to another partition, or the store failed.
     pub fn evaluate(
         &self,
         now_ms: u64,
@@ -101,7 +101,7 @@ pub(crate) struct Evaluation<'a> {
 #[derive(Clone, Copy)]
 pub(crate) enum Basis<'a> {
     Stored,
-    /// The image after this epoch's in-flight writes.
+    /// The item's image after the in-flight writes of this leader term.
     Expected(u64),
     Given(Option<&'a Image>),
 }
@@ -159,7 +159,7 @@ impl Evaluation<'_> {
             new_bytes,
             ..WriteAnswer::default()
         };
-        // In a global table even a write that changes nothing here must win over older ones elsewhere.
+        // In a global table, even a local no-op write must win over older writes in other regions.
         let is_stamped = !self.state.head.sharing.peers.is_empty()
             && !matches!(op, WriteOp::Check { .. } | WriteOp::Expire { .. });
         let write = if new_item == old_item && !is_stamped {

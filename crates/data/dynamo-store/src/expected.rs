@@ -1,10 +1,10 @@
 //! Item images after in-flight writes, so that writes to one item can be pipelined.
 //!
-//! A write that follows on an expected image is right only if the one before it comes first in the log and is not lost alone. The
-//! caller sees to it: it proposes in the order of evaluation, within one term of the leader, in which a lost command takes all
-//! later ones with it. The *epoch* names that term; images from other terms are ignored.
+//! A pipelined write is correct only if its predecessor comes first in the log and is not lost alone. The caller ensures that: it
+//! proposes in the order of evaluation, within one term of the leader, in which a lost command takes all later ones with it. The
+//! *epoch* names that term; images from other terms are ignored.
 //!
-//! Invariant: an image is expected until its command is applied or its term is known to be over.
+//! Invariant: an in-flight write's image stays registered until its command is applied or its leader term is known to be over.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,7 +1,7 @@
 //! GSI propagation: the base partition's outbox, and the batches that index partitions apply.
 //!
-//! A base partition's entries leave in their order. An index partition keeps, for each source, the last sequence that
-//! it applied and the lowest generation that it takes. So a batch that comes twice, or from before a split, does nothing.
+//! A base partition sends its GSI updates in order. An index partition keeps, for each source, the last sequence that it applied
+//! and the lowest split generation that it accepts. So a batch that comes twice, or from before a split, does nothing.
 
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +25,7 @@ struct Arrived {
 }
 
 impl Partition {
-    /// Entries of the outbox from sequence `from` on, at most `limit`.
+    /// Reads queued GSI updates from sequence `from` on, at most `limit`.
     ///
     /// # Errors
     /// When the store failed.
@@ -44,7 +44,7 @@ impl Partition {
         self.inner.state().head.outbox_next.saturating_sub(1)
     }
 
-    /// How many entries no trim has removed.
+    /// The number of queued GSI updates that are not yet trimmed.
     #[must_use]
     pub fn outbox_len(&self) -> u64 {
         self.inner.state().head.outbox_len

@@ -90,7 +90,7 @@ pub(crate) fn space(table: TableKey, space: Space) -> Vec<u8> {
     out
 }
 
-/// The row of `key` in the space.
+/// The storage key for `key` among a table's rows of one kind.
 pub(crate) fn row(table: TableKey, kind: Space, key: &[u8]) -> Vec<u8> {
     let mut out = space(table, kind);
     out.extend_from_slice(key);
@@ -105,7 +105,7 @@ pub(crate) fn ttl_row(table: TableKey, expiry_s: u64, key: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The first row of the range, and the first behind it.
+/// The storage key bounds of a hash range: inclusive start and exclusive end.
 pub(crate) fn positions(table: TableKey, kind: Space, range: HashRange) -> (Vec<u8>, Vec<u8>) {
     let from = row(table, kind, &range.first.to_be_bytes());
     let to = match range.last.checked_add(1) {

@@ -56,13 +56,13 @@ pub struct Page {
     pub scanned_count: u32,
     /// The size of what was read, for capacity.
     pub bytes: u64,
-    /// Read units (of 4 KB, strongly consistent) for whole items that were read from the table besides.
+    /// Additional read units (4 KB, strongly consistent) for full items that an LSI read fetched from the base table.
     pub fetched_units: u64,
     /// The key of the last row that was read or passed as deleted; nothing when there are no more rows.
     pub last: Option<Item>,
 }
 
-/// The rows' space in the keyspace.
+/// The section of the keyspace that holds the table's or the LSI's rows.
 pub(crate) fn space_of(spec: &PartitionSpec, index: IndexRef) -> Result<Space, ValidationError> {
     match index {
         IndexRef::Table => Ok(Space::Items),
@@ -73,7 +73,7 @@ pub(crate) fn space_of(spec: &PartitionSpec, index: IndexRef) -> Result<Space, V
     }
 }
 
-/// The keys whose values, in this order, make up a row's key.
+/// The key schemas whose values, concatenated in this order, form a row's storage key.
 fn schemas(spec: &PartitionSpec, index: IndexRef) -> Vec<KeySchema> {
     let mut schemas = match index {
         IndexRef::Table => vec![spec.schema.clone()],
@@ -96,7 +96,7 @@ fn schemas(spec: &PartitionSpec, index: IndexRef) -> Vec<KeySchema> {
     schemas
 }
 
-/// Reads the attributes of a row's key, which starts with its position.
+/// Decodes the key attributes from a storage key, which starts with the hash position.
 pub(crate) fn decode_key(
     spec: &PartitionSpec,
     index: IndexRef,
@@ -105,7 +105,7 @@ pub(crate) fn decode_key(
     decode_parts(&schemas(spec, index), key)
 }
 
-/// The attributes of these keys, whose values make up a row's key in this order.
+/// Decodes the key attributes from a storage key that concatenates these schemas' values in order.
 pub(crate) fn decode_parts(schemas: &[KeySchema], key: &[u8]) -> Result<Item, StoreError> {
     let mut rest = key.get(8..).ok_or(StoreError::Damaged("row key"))?;
     let mut item = Item::new();

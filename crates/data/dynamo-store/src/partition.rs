@@ -41,7 +41,8 @@ pub(crate) struct Described {
     pub(crate) revision: u32,
     /// Raised with each split.
     pub(crate) generation: u32,
-    /// Senders from before a split. GSIs must fence them off before they accept this partition's entries.
+    /// The sender ids that this partition's GSI updates had before a split. GSIs must fence them off before they accept this
+    /// partition's entries.
     pub(crate) fences: Vec<SourceId>,
 }
 
@@ -67,7 +68,7 @@ pub(crate) struct Head {
     /// The outbox has only tombstones below this, which its reads need not walk over. The first trim after a start sets it.
     #[serde(skip)]
     pub(crate) outbox_floor: u64,
-    /// Keys that transactions hold.
+    /// The number of keys locked by prepared transactions.
     pub(crate) locks: u64,
     /// The change log's metadata. It has its own row, which exists only once the partition has had a change consumer.
     #[serde(skip)]
@@ -138,9 +139,9 @@ pub struct PartitionStats {
     pub items: u64,
     /// Their bytes by DynamoDB's rules.
     pub bytes: u64,
-    /// Entries that no index has confirmed.
+    /// The number of queued GSI updates that are not yet acknowledged.
     pub outbox: u64,
-    /// Keys that transactions hold.
+    /// The number of keys locked by prepared transactions.
     pub locks: u64,
 }
 
@@ -201,8 +202,8 @@ impl Partition {
         }
     }
 
-    /// Sources that every index partition must have fenced before it takes entries from here: after a split, batches
-    /// that were sent before it may still be on their way.
+    /// The pre-split sender ids that each GSI partition must fence off before it accepts this partition's updates. Their batches
+    /// may still be in flight.
     #[must_use]
     pub fn fences(&self) -> Vec<SourceId> {
         self.inner.state().described.fences.clone()
@@ -247,10 +248,10 @@ impl Partition {
         }
     }
 
-    /// The key of an item or of a key, for latches.
+    /// Encodes the primary key of an item, for latching.
     ///
     /// # Errors
-    /// When it does not fit the schema, in AWS's words for a whole item.
+    /// When the key does not match the schema, with AWS's message for a whole item.
     pub fn key(&self, item: &Item) -> Result<ItemKey, ReadError> {
         let state = self.inner.state();
         let spec = state.spec();
@@ -266,7 +267,7 @@ impl Partition {
         self.inner.latches.lock(keys).await
     }
 
-    /// Takes the latch for proposing a version of an item to other regions. Their own versions are still applied meanwhile.
+    /// Serializes this region's Paxos proposals for an item. Versions from other regions are still applied meanwhile.
     ///
     /// # Errors
     /// As `latch`.
@@ -274,8 +275,8 @@ impl Partition {
         self.inner.turns.lock(std::slice::from_ref(key)).await
     }
 
-    /// Makes later writes of `key` in the same epoch evaluate against the result of `evaluated`, while the returned guard lives.
-    /// Call it under the key's latch, before proposing the effect.
+    /// Makes later writes of `key` in the same leader term (`epoch`) evaluate against the result of `evaluated`, while the
+    /// returned guard lives. Call it under the key's latch, before proposing the effect.
     #[must_use]
     pub fn expect(&self, key: &ItemKey, epoch: u64, evaluated: &mut Evaluated) -> Option<Expected> {
         let (revision, stored) = evaluated.image.take()?;
@@ -291,7 +292,7 @@ impl Partition {
     /// The item of a key.
     ///
     /// # Errors
-    /// When the key does not fit, belongs elsewhere, or the store failed.
+    /// When the key does not match the schema, belongs to another partition, or the store failed.
     pub fn get(&self, key: &Item) -> Result<Option<Item>, ReadError> {
         Ok(self.read(key)?.item)
     }
@@ -391,7 +392,7 @@ impl Inner {
         self.sound(answer.map_err(StoreError::Engine))
     }
 
-    /// The key's row key, when it is in the range.
+    /// Encodes a primary key, and checks that it is in this partition's hash range.
     pub(crate) fn own_key(&self, state: &State, key: &Item) -> Result<ItemKey, ReadError> {
         let spec = state.spec();
         let key = spec.item_key(key).ok_or(ReadError::WrongPartition)?;

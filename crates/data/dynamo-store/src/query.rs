@@ -33,7 +33,7 @@ impl Partition {
     /// One page of a query.
     ///
     /// # Errors
-    /// When the plan does not fit the schema, the hash key belongs elsewhere, or the store failed.
+    /// When the plan does not fit the schema, the hash key belongs to another partition, or the store failed.
     pub fn query(&self, plan: &QueryPlan) -> Result<Page, ReadError> {
         let inner = &self.inner;
         let state = inner.serving()?;
@@ -70,7 +70,7 @@ impl Partition {
 }
 
 impl Partition {
-    /// The hash position that a query asks for; nothing when the plan does not fit.
+    /// The hash position of a query's partition key; none if the plan does not match the schema.
     #[must_use]
     pub fn position_of_query(&self, plan: &QueryPlan) -> Option<u64> {
         let state = self.inner.state();

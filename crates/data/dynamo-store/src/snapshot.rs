@@ -6,7 +6,7 @@
 //! the first frame: what the partition is, and its head; the others: rows, each key and value behind its length (4)
 //! ```
 //!
-//! Invariant: from the first row that is removed to the last that is written the head on disk says that the partition is being
+//! Invariant: from the first row that is removed to the last that is written the status on disk says that the partition is being
 //! loaded. An interrupted install leaves a partition without a state, which asks for another snapshot.
 
 use std::io::{self, Read, Write};

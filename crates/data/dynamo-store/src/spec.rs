@@ -196,7 +196,7 @@ impl PartitionSpec {
         Ok(())
     }
 
-    /// The attributes of a row's key, each once: those of the schema, then those of the table below.
+    /// The distinct attributes of a row's key: those of the schema, then for a GSI those of the base table.
     pub(crate) fn key_attributes(&self) -> Vec<&str> {
         let mut names: Vec<&str> = self.schema.attributes().map(|(name, _)| name).collect();
         if let PartitionKind::IndexOf { base } = &self.kind {

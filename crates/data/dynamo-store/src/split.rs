@@ -1,7 +1,7 @@
 //! A partition gives the upper part of its range to another.
 //!
-//! Items are keyed by table and position, so none moves. Outbox entries and prepared transactions go to the half that owns their
-//! items. Both halves get a GSI's deduplication state.
+//! Items are keyed by table and position, so none moves. Queued GSI updates and prepared transactions go to the half that owns
+//! their items. Both halves get a GSI's deduplication state.
 
 use quorate_journal::encrypted::Guard;
 
@@ -27,8 +27,8 @@ pub struct SplitPlan {
 }
 
 impl Partition {
-    /// Reads the whole partition and says where to split it; nothing when all is at one position. Blocks for as long
-    /// as a scan does. Writes during the call are not counted.
+    /// Reads the whole partition and says where to split it; nothing when all items have the same hash position. Blocks for as
+    /// long as a scan does. Writes during the call are not counted.
     ///
     /// # Errors
     /// When the store failed.

@@ -131,7 +131,7 @@ impl Store {
     /// Makes an empty partition. It is on disk after the next flush.
     ///
     /// # Errors
-    /// When there is one with the id, or one of the table with part of the range.
+    /// When a partition with this id exists, or one of the same table overlaps the range.
     pub fn create(&self, id: PartitionId, spec: PartitionSpec) -> Result<Partition, StoreError> {
         self.create_as(id, spec, Status::Serving)
     }

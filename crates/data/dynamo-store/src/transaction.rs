@@ -1,4 +1,4 @@
-//! This partition's part of a transaction over several: locked keys with what will be written to them.
+//! One partition's part of a distributed transaction: the locked keys and their pending writes.
 //!
 //! Owns the locks. Must not know the transaction's coordinator.
 //!
@@ -167,7 +167,7 @@ impl Work<'_> {
         })
     }
 
-    /// Ends the transaction and gives what it prepared.
+    /// Releases a transaction's locks, and returns its prepared writes.
     fn unlock(&mut self, txn: TxnId) -> Result<Option<TxnRecord>, StoreError> {
         let row = layout::transaction_row(self.inner.id, txn);
         let Some(bytes) = self.get(&row)? else {

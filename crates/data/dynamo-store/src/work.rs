@@ -1,6 +1,6 @@
 //! A write batch under construction. Reads see its staged writes over the database's rows.
 //!
-//! Owns that a batch has each row once. Nothing is written before `commit`, and then all of it or nothing.
+//! Ensures that a batch has each row once. Nothing is written before `commit`, and then all of it or nothing.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

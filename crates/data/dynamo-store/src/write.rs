@@ -45,7 +45,8 @@ pub enum WriteOp {
         /// Seconds since 1970.
         now_s: u64,
     },
-    /// A put of an item from a backup or another region. It may not fit the key of a younger index, and is taken all the same.
+    /// A put of an item from a backup or another region. It is accepted even if it violates the key schema of an index created
+    /// later.
     Restore {
         /// The whole item.
         item: Item,

@@ -25,7 +25,8 @@ fn run_compiler(definitions: &[String], source: &Path, module: &Path) -> bool {
     let mut words = compiler.split_whitespace();
     let built = Command::new(words.next().unwrap_or_default())
         .args(words)
-        // For C23, which newer compilers assume, glibc has other symbols of sscanf and strtoul, which older roots lack.
+        // Newer compilers default to C23, for which glibc has different symbols for `sscanf` and `strtoul`. Older engine root
+        // file systems lack them.
         .args(["-std=gnu17", "-shared", "-fPIC", "-O2", "-s"])
         .args(definitions)
         .arg("-o")

@@ -123,7 +123,7 @@ impl EngineAccount {
             .is_some_and(|confinement| confinement.mechanisms.accounts)
     }
 
-    /// The account of the member in whose folder a path lies; for other paths, this one.
+    /// The OS account of the database member whose folder contains `path`; for other paths, this account.
     #[must_use]
     pub fn of(&self, path: &Path) -> EngineAccount {
         match self
@@ -192,7 +192,7 @@ impl EngineAccount {
     /// Gives `root` and everything below it to the account, without following symbolic links.
     ///
     /// # Errors
-    /// [`EngineError::Io`] with the path that could not be given away.
+    /// [`EngineError::Io`] with the path whose owner could not be changed.
     pub fn chown_tree(&self, root: &Path) -> Result<(), EngineError> {
         if !self.switches {
             return Ok(());
@@ -220,7 +220,7 @@ impl EngineAccount {
     /// through) a folder of mode 0700 that belongs to the account.
     ///
     /// # Errors
-    /// [`EngineError::Io`] when it cannot be made or given away.
+    /// [`EngineError::Io`] when the folder cannot be created, or its owner cannot be changed.
     pub fn make_private_dir(&self, path: &Path) -> Result<(), EngineError> {
         let failed = || EngineError::io(format!("make the folder {}", path.display()));
         make_open_dir(path).map_err(failed())?;
@@ -259,7 +259,7 @@ impl EngineAccount {
     /// Checks that the account may pass through every folder above `path` that exists.
     ///
     /// # Errors
-    /// [`EngineError::Unreachable`] names the first folder that shuts it out.
+    /// [`EngineError::Unreachable`] names the first folder that the account cannot traverse.
     pub fn can_reach(&self, path: &Path) -> Result<(), EngineError> {
         if !self.switches {
             return Ok(());
@@ -297,8 +297,8 @@ impl EngineAccount {
     }
 }
 
-/// Makes a folder, with those above that are missing, that others may pass through, though not list. The umask of our processes
-/// would shut them out. One that is there stays as it is.
+/// Creates a folder and its missing ancestors, which others may traverse but not list. Our umask would deny that. An existing
+/// folder stays unchanged.
 ///
 /// # Errors
 /// Any file system error.

@@ -1,8 +1,7 @@
 //! One engine's control group, where the machine lets us make one.
 //!
-//! A group is the surest way to kill a whole tree (`cgroup.kill`) and the only way to bound its CPU
-//! and memory. Where cgroup v2 cannot be written, engines run without: the guard finds the tree by
-//! itself, limits are not kept.
+//! A cgroup is the surest way to kill a whole process tree (`cgroup.kill`) and the only way to bound its CPU and memory. Where
+//! cgroup v2 cannot be written, engines run without: the guard process finds the tree by itself, and limits are not enforced.
 
 mod parent;
 
@@ -26,8 +25,8 @@ pub struct Limits {
 /// The period of the `cpu.max` quota.
 const CPU_PERIOD_US: u64 = 100_000;
 
-/// Makes (or finds) an engine's group, kills what an earlier engine left in it, and sets the limits. Returns the group if there are
-/// writable groups, and the reason if the limits do not apply.
+/// Makes (or finds) an engine's cgroup, kills what an earlier engine left in it, and sets the limits. Returns the group if there
+/// are writable groups, and the reason if the limits do not apply.
 pub(crate) fn prepare(name: &str, limits: &Limits) -> (Option<PathBuf>, Option<Unlimited>) {
     match own_group().and_then(|parent| Ok((make(&parent, name)?, parent))) {
         Ok((leaf, parent)) => {
@@ -38,7 +37,7 @@ pub(crate) fn prepare(name: &str, limits: &Limits) -> (Option<PathBuf>, Option<U
     }
 }
 
-/// Removes a group whose processes are gone; one that still has some stays for the next start.
+/// Removes a cgroup whose processes are gone; one that still has some stays for the next start.
 pub(crate) fn remove(leaf: &Path) {
     let _ = fs::remove_dir(leaf);
 }
@@ -79,7 +78,8 @@ fn apply(parent: &Path, leaf: &Path, limits: &Limits) -> Result<(), Unlimited> {
     Ok(())
 }
 
-/// Changes a running engine's share. Above `memory.high` the kernel reclaims and slows it down, but kills nothing.
+/// Changes a running engine's CPU and memory limits. Above `memory.high` the kernel reclaims and slows it down, but kills
+/// nothing.
 pub(crate) fn grant(leaf: &Path, cpu: f64, memory_bytes: u64) -> io::Result<()> {
     fs::write(leaf.join("cpu.max"), cpu_max(cpu))?;
     fs::write(leaf.join("memory.high"), memory_bytes.to_string())

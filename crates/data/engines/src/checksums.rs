@@ -1,6 +1,7 @@
 //! Checksums of a server's tables at one point in time. A restore to that time must reproduce them.
 //!
-//! A large database is read by rotation: each run takes what its time allows, and says where the next one goes on.
+//! A large database is checksummed over several runs: each reads as much as its time allows, and records where the next one
+//! resumes.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub struct Checksums {
     /// The transactions visible in the snapshot, in the engine's notation.
     pub seen: String,
-    /// The parts that were read.
+    /// The checksum queries that ran, with their results.
     pub parts: Vec<Part>,
     /// Tables that could not be read, as they were locked or took too long.
     pub unread: BTreeSet<String>,
@@ -21,7 +22,7 @@ pub struct Checksums {
     pub next: Option<Rotation>,
 }
 
-/// Some rows of a table, or its storage engine.
+/// One checksum query and its result. It covers a range of a table's rows, or the table's storage engine.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
     /// The database's name.
@@ -67,7 +68,7 @@ impl Part {
 }
 
 impl Checksums {
-    /// Compares a copy's answers, one for each part: none where it refused the query.
+    /// Compares the checksums with a restored copy's results, one for each query: none where the copy rejected the query.
     pub fn compare(&self, answers: &[Option<String>]) -> Comparison {
         assert_eq!(answers.len(), self.parts.len(), "each part is answered");
         let mut different = BTreeSet::new();
@@ -89,7 +90,7 @@ impl Checksums {
         }
     }
 
-    /// Marks the parts whose results a correct restore need not reproduce.
+    /// Marks the checksum queries whose results a correct restore need not reproduce.
     pub fn doubt(&mut self, is_doubtful: impl Fn(&Part) -> bool) {
         for part in &mut self.parts {
             part.is_certain &= !is_doubtful(part);

@@ -12,7 +12,7 @@ use crate::EngineError;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Position(pub String);
 
-/// A table as the blue side has it. Its name and columns are quoted for SQL.
+/// A table on the blue side of a blue/green deployment. Its name and columns are quoted for SQL.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the fields are as in the engines' catalogs")]
 pub struct TableSpec {
@@ -23,7 +23,7 @@ pub struct TableSpec {
     pub kind: TableKind,
 }
 
-/// How a table is compared.
+/// How a table is read to compare the blue and green sides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableKind {
     /// The table can be read consistently under a snapshot.
@@ -44,7 +44,7 @@ pub struct SequenceValue {
     pub is_called: bool,
 }
 
-/// How a green server follows the blue one.
+/// The settings for logical replication from a deployment's blue server to its green one.
 #[derive(Debug)]
 pub struct Subscription<'a> {
     /// The blue writer.
@@ -60,16 +60,16 @@ pub struct Subscription<'a> {
 /// Reads a table's row count and checksum, under a snapshot that is already taken.
 pub type PendingChecksum = Boxed<'static, Result<String, EngineError>>;
 
-/// A running server. Every operation can be repeated.
+/// A running server's switchover operations. All are idempotent.
 #[async_trait]
 pub trait Cutover: Send + Sync {
     /// The server's log position: written so far, or replayed so far on a replica.
     async fn position(&self) -> Result<Position, EngineError>;
 
-    /// How much log lies in `position` and not in `other`, with its unit; none if there is none.
+    /// How far `position` is ahead of `other` in the log, with the unit; none if it is not ahead.
     fn excess(&self, position: &Position, other: &Position) -> Result<Option<String>, EngineError>;
 
-    /// Makes the demotion of a writer quick.
+    /// Does work in advance, so that a writer's later demotion is quick.
     async fn prepare_demotion(&self) -> Result<(), EngineError>;
 
     /// Sentences about everything that logical replication from this server would miss.
@@ -105,15 +105,15 @@ pub trait Cutover: Send + Sync {
     /// Makes writes to a table wait until the result is dropped, for two seconds at most. None if the table is too busy.
     async fn hold_writes(&self, table: &TableSpec) -> Result<Option<Box<dyn Send>>, EngineError>;
 
-    /// Takes a snapshot. Equal rows have equal checksums in every version.
+    /// Takes a snapshot from which a table's checksum is computed later. Equal rows have equal checksums in every engine version.
     async fn snapshot(&self, table: &TableSpec) -> Result<PendingChecksum, EngineError>;
 
     /// Computes a materialized view anew.
     async fn refresh(&self, view: &TableSpec) -> Result<(), EngineError>;
 
-    /// The sequences that a subscriber does not get.
+    /// The values of the sequences that logical replication does not carry.
     async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError>;
 
-    /// Sets the sequences, and returns once all that it has applied is as durable as a client's commit.
+    /// Sets the sequences, and returns once all that this subscriber has applied is as durable as a client's commit.
     async fn complete(&self, sequences: &[SequenceValue]) -> Result<(), EngineError>;
 }

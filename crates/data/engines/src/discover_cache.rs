@@ -66,10 +66,10 @@ const JSON_MODULES: [&str; 3] = ["libjson.so", "modules/libjson.so", "modules/re
 const REDIS_MAJOR_MIN: u32 = 7;
 
 impl RedisInstall {
-    /// The Redis and Valkey servers of a root, newest version first.
+    /// The Redis and Valkey servers in an engine root (unpacked image), newest version first.
     ///
     /// # Errors
-    /// [`EngineError::Root`] when one is there that cannot be run on this host.
+    /// [`EngineError::Root`] when the root has a server that cannot be run on this host.
     pub fn open_in(root: &EngineRoot) -> Result<Vec<RedisInstall>, EngineError> {
         let programs = programs_inside(root, &REDIS_PROGRAMS)?;
         Ok(RedisInstall::among(&Place::within(root), programs))
@@ -147,7 +147,7 @@ impl RedisInstall {
 }
 
 impl MemcachedInstall {
-    /// The Memcached servers of a root, newest version first.
+    /// The Memcached servers in an engine root (unpacked image), newest version first.
     ///
     /// # Errors
     /// As [`RedisInstall::open_in`].
@@ -181,8 +181,8 @@ impl MemcachedInstall {
     }
 }
 
-/// Every Redis and Valkey server in `configured` folders, Debian's and on PATH, newest version first; one a version,
-/// earlier places first.
+/// Every Redis and Valkey server in `configured` folders, Debian's and on PATH, newest version first; for each version, the first
+/// one found.
 ///
 /// # Errors
 /// [`EngineError::ServerMissing`] when there is none; it names Debian's package.
@@ -204,7 +204,7 @@ pub fn find_memcached(configured: &[PathBuf]) -> Result<Vec<MemcachedInstall>, E
     Ok(found)
 }
 
-/// The programs of these names in a root, which this host's processor can run.
+/// The programs of these names in an engine root (unpacked image), which this host's processor can run.
 fn programs_inside(root: &EngineRoot, names: &[&str]) -> Result<Vec<PathBuf>, EngineError> {
     let places = ROOT_BINS.iter().map(Path::new);
     let programs = places.flat_map(|place| names.iter().map(|name| place.join(name)));

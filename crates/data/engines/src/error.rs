@@ -28,7 +28,7 @@ pub enum EngineError {
         /// The cause of the failure.
         why: String,
     },
-    /// A folder above the data shuts the engine account out.
+    /// The engine account cannot traverse an ancestor of the data folder.
     #[error(
         "the account `{account}` cannot enter `{blocking}`, so engines cannot reach `{path}`: choose a \
          data folder elsewhere (for example under /var/lib), or run `chmod o+x {blocking}`"

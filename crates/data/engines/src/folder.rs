@@ -6,7 +6,7 @@
 //!   ROOT/log/             logs
 //! ```
 //!
-//! The socket lies elsewhere: a Unix socket's path is at most 107 bytes.
+//! The socket lies outside the engine's folder: a Unix socket's path is at most 107 bytes.
 
 use std::env;
 use std::fs::{self, DirBuilder};
@@ -43,7 +43,7 @@ pub struct TlsPem {
 }
 
 impl TlsFiles {
-    /// The folders that an engine in a root has to see to read the files.
+    /// The host folders that must be mounted into an engine's root file system, so that it can read these files.
     pub fn folders(&self) -> Vec<&Path> {
         let files = [&self.cert, &self.key, &self.ca].into_iter();
         let mut folders: Vec<&Path> = files.filter_map(|file| file.parent()).collect();
@@ -112,7 +112,7 @@ impl EngineFolder {
         [&self.root, &self.socket]
     }
 
-    /// The file that the guard of this folder holds a lock on.
+    /// The lock file that the engine's supervisor process (guard) holds.
     pub fn lock(&self) -> PathBuf {
         self.root.join("guard.lock")
     }

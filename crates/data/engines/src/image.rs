@@ -1,6 +1,6 @@
 //! Packs a data folder into one file for the archive, and unpacks it.
 //!
-//! It is a tar in gzip, or several of these, one behind the other: format 1 of snapshots.
+//! The file is one gzipped tar, or several concatenated ones: snapshot format 1.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, Read, Write};
@@ -14,7 +14,7 @@ use crate::account::EngineAccount;
 use crate::durable;
 use crate::error::EngineError;
 
-/// Puts everything below `folder`, on which no server may run, into `file`; answers how many bytes that was. Blocks.
+/// Packs `folder`, on which no server may run, into the gzipped tar `file`. Returns the data's size in bytes. Blocks.
 ///
 /// # Errors
 /// [`EngineError::Io`].
@@ -32,7 +32,7 @@ pub fn pack(folder: &Path, file: &Path) -> Result<u64, EngineError> {
     packed().map_err(EngineError::io(doing))
 }
 
-/// Adds what the packed file `more` holds to `file`, below the folder `below`. Blocks.
+/// Appends the entries of the gzipped tar `more` to `file`, under the path prefix `below`. Blocks.
 pub fn append(file: &Path, more: &Path, below: &str) -> io::Result<()> {
     let to = BufWriter::new(File::options().append(true).open(file)?);
     let mut archive = tar::Builder::new(GzEncoder::new(to, Compression::fast()));
@@ -61,7 +61,7 @@ pub fn unpack(file: &Path, folder: &Path, account: &EngineAccount) -> Result<(),
     hand_over(folder, account)
 }
 
-/// The tar in a packed file.
+/// Opens a gzipped snapshot file as a tar stream.
 ///
 /// # Errors
 /// Any file system error.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::EngineError;
 use crate::wal_position::{TimelineId, WalPosition};
 
-/// A part of one of a server's files.
+/// A byte range of one WAL or binlog file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogPart {
     /// The file name under which the part is restored.
@@ -23,7 +23,7 @@ pub struct LogPart {
 /// The part of a server's log that follows a position.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Logged<P> {
-    /// Its parts, in order.
+    /// The byte ranges of log files, in order.
     pub parts: Vec<LogPart>,
     /// The log position at which the parts end.
     pub end: P,
@@ -32,7 +32,7 @@ pub struct Logged<P> {
 }
 
 impl<P> Logged<P> {
-    /// Converts the end position with `place`.
+    /// Maps the end position to another type, with the function `place`.
     #[must_use]
     pub fn ending<Q>(self, place: impl FnOnce(P) -> Q) -> Logged<Q> {
         Logged {
@@ -75,7 +75,8 @@ pub enum LogPlace {
 }
 
 impl LogPlace {
-    /// The position from which archiving can restart without earlier pieces: a binlog file is unreadable without its beginning.
+    /// The position from which archiving can restart without earlier archived files: a binlog file is unreadable without its
+    /// beginning.
     #[must_use]
     pub fn anew(self) -> LogPlace {
         match self {

@@ -31,7 +31,7 @@ const OWN_FILES: u64 = 200;
 /// Lines of statistics that are read at most.
 const STAT_LINES_MAX: usize = 500;
 
-/// The program, account and guard that all Memcached nodes of a host share.
+/// The program, account and supervisor program that all Memcached nodes of a host share.
 #[derive(Debug, Clone)]
 pub struct MemcachedHost {
     /// The program.
@@ -179,7 +179,7 @@ impl RunningMemcached {
         &self.process
     }
 
-    /// The Unix socket of a server that has a front.
+    /// The Unix socket of a server that runs behind our front proxy.
     #[must_use]
     pub fn socket(&self) -> Option<&Path> {
         self.socket.as_deref()

@@ -1,4 +1,4 @@
-//! One engine below its guard: started, watched to its end, told to stop.
+//! One engine process under its supervisor (guard): start, monitoring and shutdown.
 //!
 //! Invariant: dropping an [`EngineProcess`] closes the guard's pipe, so nothing of the engine survives its owner.
 
@@ -41,7 +41,7 @@ pub enum ExitKind {
     NoSpace(String),
     /// The lease expired.
     LeaseLapsed,
-    /// The pipe to the guard was closed.
+    /// The node's pipe to the engine's supervisor process (guard) was closed.
     NodeGone,
 }
 
@@ -60,7 +60,7 @@ impl fmt::Display for ExitKind {
 
 /// The parameters for starting an engine.
 pub struct Launch<'a> {
-    /// The guard's program.
+    /// The program that supervises the engine.
     pub guard: &'a GuardProgram,
     /// The account that it runs as.
     pub account: &'a EngineAccount,
@@ -74,7 +74,7 @@ pub struct Launch<'a> {
     pub log: PathBuf,
     /// Its resource limits.
     pub limits: &'a Limits,
-    /// The guard kills the engine at this deadline, unless the lease is renewed.
+    /// The lease deadline. Unless it is renewed, the supervisor then freezes the engine, and kills it after a grace period.
     pub lease: Option<Deadline>,
     /// Where it is to listen.
     pub listen: SocketAddr,
@@ -233,8 +233,8 @@ impl EngineProcess {
         }
     }
 
-    /// Moves the deadline after which the guard kills the engine; `None` takes it away. Never blocks. False when the
-    /// guard could not be told: the older deadline then stands.
+    /// Moves the lease deadline, after which the guard process freezes and then kills the engine. `None` removes it. Never
+    /// blocks. False when the guard could not be told: the older deadline then stands.
     pub fn set_lease(&self, lease: Option<Deadline>) -> bool {
         self.pipe.set_lease(lease)
     }
@@ -287,7 +287,7 @@ impl EngineProcess {
         }
     }
 
-    /// The error for a question to an engine that is gone.
+    /// The error for a query to an engine that is no longer running.
     pub fn not_running(&self) -> EngineError {
         EngineError::NotRunning {
             detail: self.exit().map_or_else(

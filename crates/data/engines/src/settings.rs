@@ -41,7 +41,7 @@ pub struct SettingInfo {
     pub kind: SettingType,
     /// The least and the greatest value of a number, in the parameter's own unit.
     pub range: Option<(String, String)>,
-    /// The words of an enumeration or a set.
+    /// The allowed values of an enumeration or a set.
     pub words: Vec<String>,
     /// The engine's own description.
     pub description: String,

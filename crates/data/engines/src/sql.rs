@@ -33,7 +33,7 @@ pub struct TemporaryFiles {
 /// A server's work, by its own statistics. Totals count from an arbitrary earlier time. An engine may lack a figure.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Activity {
-    /// Users' sessions, with those that read changes from the log.
+    /// Users' sessions, including CDC connections that read the WAL or binlog.
     pub connections: f64,
     /// Sessions that run a statement.
     pub active: f64,
@@ -153,7 +153,7 @@ pub trait SqlServer: Any + Send + Sync {
     /// Whether this follower is currently streaming its source's log.
     async fn is_streaming(&self) -> Result<bool, EngineError>;
 
-    /// Returns once every commit waits for this standby. With `is_promised` they go on waiting after an error.
+    /// Returns once every commit waits for this standby. With `is_promised`, commits keep waiting for it even if this call fails.
     async fn wait_for_standby(
         &self,
         name: &str,
@@ -181,7 +181,7 @@ pub trait SqlServer: Any + Send + Sync {
         deadline: Instant,
     ) -> Result<Checksums, EngineError>;
 
-    /// A text that changes whenever a transaction ends. `copy` names the copy that the server runs on.
+    /// An opaque token that changes whenever a transaction ends. `copy` identifies the server's copy of the data.
     async fn ended(&self, copy: &str) -> Result<String, EngineError>;
 
     /// Returns a durable log position, and the value that [`SqlServer::ended`] keeps returning until a transaction ends after
@@ -203,7 +203,7 @@ pub trait SqlServer: Any + Send + Sync {
     fn unarchived_bytes(&self, archived: &LogPlace, end: &LogPlace) -> Result<u64, EngineError>;
 }
 
-/// Brings a server's data to another major version, in a copy beside it.
+/// Upgrades a server's data to another major version, in a separate copy.
 #[async_trait]
 pub trait UpgradeTool: Send + Sync {
     /// Creates the copy's folder, and checks whether the data can be upgraded, while its server runs.

@@ -12,14 +12,14 @@ use nix::unistd::Pid;
 use crate::error::EngineError;
 use crate::folder::EngineFolder;
 
-/// How long the guard of a node that has just died may take to finish.
+/// How long to wait for a dead node's supervisor process (guard) to release the folder's lock.
 const UNLOCK_WAIT: Duration = Duration::from_secs(3);
 /// How long a killed process may take to be gone.
 const GONE_WAIT: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Waits for the earlier guard to let go of the folder, kills orphaned processes in `data`, and removes sockets and the `stale`
-/// files that would make an engine believe in an earlier one.
+/// Waits for the previous supervisor process to unlock the folder, kills orphaned processes in `data`, and removes sockets and
+/// the `stale` files that would make an engine think that another one is running.
 pub async fn clear(
     folder: &EngineFolder,
     data: &Path,
@@ -44,10 +44,10 @@ pub async fn clear(
     Ok(())
 }
 
-/// Waits until no guard holds the folder.
+/// Waits until no supervisor process (guard) holds the folder's lock.
 ///
 /// # Errors
-/// [`EngineError::AlreadyServed`] when one still does after a while.
+/// [`EngineError::AlreadyServed`] when the lock is still held at the timeout.
 pub async fn wait_unlocked(folder: &EngineFolder, data: &Path) -> Result<(), EngineError> {
     let since = Instant::now();
     while is_locked(&folder.lock())? {
@@ -135,7 +135,7 @@ mod tests {
 
     use super::*;
 
-    /// A process that sees `its` as `data`, as one in another container does, and works there.
+    /// Spawns a process that works in `data`, but sees the folder `its` at that path, as one in another container would.
     fn elsewhere(its: &Path, data: &Path) -> Child {
         let mut command = Command::new("unshare");
         if !Uid::effective().is_root() {

@@ -10,7 +10,7 @@ use crate::guard::tree::descendants;
 /// Linux reports times in hundredths of a second on every architecture.
 const TICKS_PER_S: f64 = 100.0;
 
-/// All processes of one engine.
+/// The CPU and memory usage of all processes of one engine.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Usage {
     /// Processor time since its start, with that of processes that have ended.
@@ -21,7 +21,7 @@ pub struct Usage {
     pub swap_bytes: f64,
 }
 
-/// This host, or its container if that has less.
+/// The CPUs and memory of this host, or of its container if that has less.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct HostUsage {
     /// Processors that Quorate may use.

@@ -1,4 +1,4 @@
-//! Real Redis servers, Sentinels and Memcached below real guards.
+//! Real Redis servers, Sentinels and Memcached under real supervisor processes.
 
 #![allow(clippy::unwrap_used)]
 

@@ -26,7 +26,7 @@ const NAMES: [&str; 2] = [
     "org.opencontainers.image.ref.name",
 ];
 
-/// The files in an archive, which stays as it is: name, place and length.
+/// An index of the files in an image archive, which is read in place: name, offset and length.
 struct Contents<'a> {
     path: &'a Path,
     files: BTreeMap<PathBuf, (u64, u64)>,
@@ -35,7 +35,7 @@ struct Contents<'a> {
 /// Finds the image for this host's processor in an archive. Its layers are read from there when it is unpacked.
 ///
 /// # Errors
-/// [`ImageError::Archive`] when there is none, or are several; [`ImageError::Damaged`], [`ImageError::Io`].
+/// [`ImageError::Archive`] when the archive has no matching image, or several; [`ImageError::Damaged`], [`ImageError::Io`].
 pub fn open_archive(path: &Path) -> Result<Image, ImageError> {
     let contents = Contents::read(path)?;
     let (at, length) = contents.place(INDEX)?;

@@ -35,7 +35,7 @@ impl<R: Read> Checked<R> {
         }
     }
 
-    /// Reads the rest, and compares.
+    /// Reads the remaining bytes, and verifies the digest.
     ///
     /// # Errors
     /// [`ImageError::Damaged`] when the digest is another one.

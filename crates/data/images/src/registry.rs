@@ -94,7 +94,7 @@ pub async fn pull(
     })
 }
 
-/// One layer on its way into its file.
+/// The download of one image layer into its file.
 struct Download<'a> {
     client: &'a Client,
     image: &'a Reference,

@@ -1,7 +1,8 @@
-//! A folder that layers are applied to.
+//! A folder that image layers are applied to.
 //!
-//! Invariant: nothing is written or removed outside. A link above an entry is followed as a program in the folder would follow
-//! it, for which the folder is the root: some images name files below `lib`, which is a link to `usr/lib`.
+//! Invariant: nothing is written or removed outside the target folder. A symlink in an entry's path is followed as a program in
+//! the folder would follow it, for which the folder is the root: some images name files below `lib`, which is a link to
+//! `usr/lib`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
@@ -16,7 +17,7 @@ use crate::error::ImageError;
 
 /// The prefix of a whiteout entry, which deletes the named file of the lower layers.
 const WHITEOUT: &str = ".wh.";
-/// An entry of this name takes away all that the layers below have in its folder.
+/// The name of an opaque whiteout entry, which hides all that lower layers have in its folder.
 const OPAQUE: &str = ".wh..wh..opq";
 
 /// How many links may be on the way to an entry, as in Linux.
@@ -119,7 +120,7 @@ impl Tree {
         Ok(())
     }
 
-    /// Where an entry lies when the links above it are followed. Makes the folders above that no layer has named.
+    /// Resolves the symlinks in a tar entry's parent path. Creates parent folders that no layer has named.
     fn follow(&self, path: &Path) -> io::Result<PathBuf> {
         let damaged = |why: String| io::Error::new(io::ErrorKind::InvalidData, why);
         let mut at = PathBuf::new();
@@ -189,14 +190,14 @@ impl Tree {
     }
 }
 
-/// The steps along a path, the last one first.
+/// A path's components, in reverse order.
 fn steps(path: &Path) -> Vec<OsString> {
     let steps = path.components().rev();
     let steps = steps.filter(|step| matches!(step, Component::Normal(_) | Component::ParentDir));
     steps.map(|step| step.as_os_str().to_owned()).collect()
 }
 
-/// A path from the top of the tree.
+/// Normalizes a tar entry's name to a path relative to the target folder.
 fn inside(named: &Path) -> io::Result<PathBuf> {
     let mut path = PathBuf::new();
     for part in named.components() {

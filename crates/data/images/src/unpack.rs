@@ -72,10 +72,10 @@ impl Layer {
     }
 }
 
-/// Unpacks an image into `folder`, which is made and must not be there. When this fails, what is there is of no use.
+/// Unpacks an image into `folder`, which is made and must not exist yet. When this fails, the folder's content is unusable.
 ///
 /// # Errors
-/// [`ImageError::Damaged`] when a layer is not what its digest says, or has entries that would lie elsewhere;
+/// [`ImageError::Damaged`] when a layer is not what its digest says, or has entries that would escape the folder;
 /// [`ImageError::Io`].
 pub fn unpack(
     image: &Image,

@@ -1,4 +1,4 @@
-//! The program that this crate's tests run as guard.
+//! The binary that this crate's tests run as the guard, an engine's supervisor process.
 
 use std::env;
 use std::process::ExitCode;

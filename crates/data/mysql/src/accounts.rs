@@ -14,7 +14,7 @@ use crate::running::RunningMysql;
 use crate::time_zones::load_time_zones;
 use crate::writes::UNLOGGED;
 
-/// The code with which a policy refuses a password.
+/// The server's error code for a password that violates the password policy.
 const NOT_VALID_PASSWORD: u16 = 1819;
 const MAKE_MASTER: &str = "create the master user";
 
@@ -245,7 +245,7 @@ pub(crate) async fn master_privileges(server: &RunningMysql) -> Result<String, E
     }
 }
 
-/// A list of privileges, and those of `more` that the server's version has.
+/// Extends a list of privileges with those of `more` that the server's version supports.
 async fn with_known(
     server: &RunningMysql,
     list: &str,

@@ -1,4 +1,5 @@
-//! Our additions to a server's installation: plugins, a collation, and a module for commits that wait.
+//! Our additions to a server's installation: plugins, a collation, and a preloaded module that hardens semi-synchronous
+//! replication.
 
 use std::path::PathBuf;
 
@@ -11,7 +12,7 @@ use crate::running::RunningMysql;
 use crate::server::MysqlHost;
 use crate::{collations, in_step, plugin};
 
-/// The additions that are available for a server.
+/// The plugins, collation and preloaded module that Quorate can add to a server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Additions {
     /// The installation's plugins and ours.
@@ -23,7 +24,7 @@ pub(crate) struct Additions {
 }
 
 impl Additions {
-    /// Returns the additions for the host's version, and creates missing ones.
+    /// Returns our plugins, collation and preloaded module for the installed server version, and creates missing ones.
     pub(crate) async fn provide(
         host: &MysqlHost,
         paths: &MysqlPaths,
@@ -45,8 +46,8 @@ impl Additions {
 }
 
 impl MysqlHost {
-    /// Describes the additions that this installation's servers lack, one sentence each. No server may run on `paths`, where they
-    /// are tried.
+    /// Describes those of our plugins and modules that this installation's servers lack, one sentence each. No server may run on
+    /// `paths`, where they are tested.
     pub(crate) async fn losses(&self, paths: &MysqlPaths) -> Vec<String> {
         let flavour = self.install.flavour;
         let version = self.install.version;

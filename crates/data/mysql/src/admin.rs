@@ -38,7 +38,7 @@ pub(crate) fn plain_session(flavour: Flavour) -> String {
     )
 }
 
-/// Makes the administrator's connections; keeps one of them.
+/// Opens the administrator's connections, and caches one of them.
 pub(crate) struct AdminConnection {
     options: Opts,
     kept: Mutex<Option<Conn>>,
@@ -156,7 +156,7 @@ impl AdminConnection {
     /// Runs statements on a connection of their own, which ends with them: what they set for their session goes with it.
     ///
     /// # Errors
-    /// As `ask`: those before the one that failed were carried out.
+    /// As `ask`: the statements before the failed one were executed.
     pub(crate) async fn ask_apart(
         &self,
         doing: &str,

@@ -1,7 +1,7 @@
 //! Binlog archiving.
 //!
-//! Each copy of an instance's data has a binary log of its own, and a promotion goes on in another one. All of them have the
-//! same transactions in the same order: how many there are says where one log is left for the next.
+//! Each copy of an instance's data has a binary log of its own, and after a promotion, archiving continues in another copy's. All
+//! of them have the same transactions in the same order: the transaction count says where to switch from one binlog to the next.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -57,7 +57,8 @@ impl RunningMysql {
     /// this server's.
     ///
     /// # Errors
-    /// [`EngineError::Mysql`]; [`EngineError::LogGap`] when the server has no log that follows, or none that gives a copy its data.
+    /// [`EngineError::Mysql`]; [`EngineError::LogGap`] when the server has no binlog that continues the archive, or replaying it
+    /// would not reproduce the data.
     pub async fn logged(
         &self,
         after: &BinlogPlace,

@@ -1,4 +1,4 @@
-//! A copy of a working MariaDB by `mariadb-backup`.
+//! Online backups of a running MariaDB, with `mariadb-backup`.
 //!
 //! The tool copies InnoDB's files beside its redo log, and holds commits back only at the very end. No server starts on such a
 //! copy before the tool has *prepared* it. A copy into a folder is prepared at once, and a streamed one where it is restored.
@@ -20,7 +20,7 @@ use crate::tools::{option, run, run_beside};
 
 const DOING: &str = "copy the data";
 const TOOL: &str = "mariadb-backup";
-/// The prefixes of the tool's own files, before and since version 11.1.
+/// The prefixes of mariadb-backup's own metadata files, before and since version 11.1.
 const TOOLS_FILES: [&str; 3] = ["xtrabackup_", "mariadb_backup_", "backup-my.cnf"];
 
 impl MysqlInstall {
@@ -31,7 +31,7 @@ impl MysqlInstall {
     }
 }
 
-/// A copy that the tool is writing.
+/// A backup that mariadb-backup is streaming.
 #[derive(Debug)]
 pub struct CopyStream {
     stream: File,
@@ -42,7 +42,7 @@ pub struct CopyStream {
 }
 
 impl CopyStream {
-    /// Gives each of InnoDB's tablespaces to `store`. Answers the folder that has all other files then. Blocks.
+    /// Passes each InnoDB tablespace to `store`. Returns the folder that holds all other files of the backup. Blocks.
     ///
     /// # Errors
     /// Errors of `store` and of file I/O, or an incomplete stream.
@@ -61,7 +61,7 @@ impl CopyStream {
 }
 
 impl RunningMysql {
-    /// A copy as a stream, where [`RunningMysql::streams_copy`]. The stream must be read while the future runs.
+    /// Starts a streamed backup, if [`RunningMysql::streams_copy`] allows it. The stream must be read while the future runs.
     ///
     /// # Errors
     /// [`EngineError::Io`]; of the future also [`EngineError::Tool`].
@@ -111,7 +111,7 @@ impl RunningMysql {
             option("defaults-file", &account),
             option("target-dir", target),
             "--backup".into(),
-            // Commits wait for the tool's last poll of the redo log, which comes once a second by default.
+            // Commits wait for mariadb-backup's last poll of the redo log, which comes once a second by default.
             "--log-copy-interval=10".into(),
         ])
     }
@@ -121,7 +121,8 @@ impl MysqlServer {
     /// Runs mariadb-backup's prepare step on the data folder, so that a server can start on it. The result is not fully fsynced.
     ///
     /// # Errors
-    /// [`EngineError::DataUnusable`] without the tool; [`EngineError::Tool`], [`EngineError::NoSpace`], [`EngineError::Io`].
+    /// [`EngineError::DataUnusable`] without mariadb-backup; [`EngineError::Tool`], [`EngineError::NoSpace`],
+    /// [`EngineError::Io`].
     pub async fn prepare_copy(&self) -> Result<(), EngineError> {
         let install = &self.host().install;
         let data = self.paths().data();
@@ -145,8 +146,8 @@ impl MysqlServer {
     }
 }
 
-/// Whether tables outside InnoDB were created, altered, renamed or dropped while the tool worked, by the server's list.
-/// The tool can then leave their files out, and still report success.
+/// Whether tables outside InnoDB were created, altered, renamed or dropped while mariadb-backup ran, by the server's list. The
+/// tool can then leave their files out, and still report success.
 fn has_changed_other_tables(data: &Path) -> io::Result<bool> {
     const ENGINES: [&[u8]; 5] = [b"Aria", b"MyISAM", b"MRG_MyISAM", b"CSV", b"ARCHIVE"];
     let changes = match fs::read(data.join("ddl.log")) {
@@ -158,7 +159,7 @@ fn has_changed_other_tables(data: &Path) -> io::Result<bool> {
         .any(|field| ENGINES.contains(&field)))
 }
 
-/// Gives a copy the binary log up to the position that the tool has noted in it, unless the copy cannot be trusted.
+/// Adds the binlog to a backup, up to the position that mariadb-backup recorded. Fails if the backup cannot be trusted.
 fn complete(from: &Path, copy: &Path) -> io::Result<()> {
     if has_changed_other_tables(from)? {
         return Err(io::Error::other(

@@ -35,7 +35,7 @@ pub(crate) const MARIADB_PREVIOUS: u8 = 163;
 /// The name that MariaDB's transactions have in a [`GtidSet`]: all its servers number them in one sequence.
 pub(crate) const ONE_SEQUENCE: &str = "";
 
-/// The files of the log in a data folder, oldest first.
+/// The binlog files in a data folder, oldest first.
 pub(crate) fn log_files(data: &Path) -> io::Result<Vec<String>> {
     listed(&data.join("binlog.index"))
 }
@@ -62,7 +62,7 @@ pub(crate) fn mark_as_closed(head: &mut [u8]) {
     }
 }
 
-/// The event with which a source begins its stream: it names the file that follows.
+/// Builds the rotate event with which a source begins a binlog stream. It names the file that follows.
 ///
 /// Each file needs a higher number than the last. A parallel applier that restarts compares its workers' positions by name and
 /// offset, and fails with error 1201 if one of an earlier file seems to lie ahead.
@@ -79,7 +79,7 @@ pub(crate) fn start_of_stream(file_number: usize) -> Vec<u8> {
     event
 }
 
-/// The transactions that were logged before a file.
+/// The GTIDs that were logged before a binlog file.
 pub(crate) fn previous(path: &Path) -> io::Result<GtidSet> {
     let mut log = LogReader::open(path)?;
     while let Some(event) = log.next_event()? {
@@ -157,7 +157,7 @@ pub(crate) struct Statement<'a> {
     pub(crate) sql_mode: Option<u64>,
 }
 
-/// A file of the log. Only the events that name transactions are held in memory.
+/// A reader of one binlog file. Only events that carry GTIDs are held in memory.
 pub(crate) struct LogReader {
     file: BufReader<File>,
     length: u64,
@@ -216,7 +216,7 @@ impl LogReader {
         Ok(is_of_source.then(|| named.starts_with(name.as_bytes())))
     }
 
-    /// The database and the table whose rows follow, where the present event names them.
+    /// The database and table of the current event, if it is a table map event.
     pub(crate) fn mapped_table(&mut self) -> io::Result<Option<(String, String)>> {
         if self.read.get(4) != Some(&TABLE_MAP) {
             return Ok(None);

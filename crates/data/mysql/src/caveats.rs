@@ -1,4 +1,5 @@
-//! Statements after which copies differ from their source in a small way that no trial finds. Users are told of them.
+//! Detects statements after which replicas differ slightly from their source, in a way that no check finds. Users are warned of
+//! them.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -56,7 +57,7 @@ impl fmt::Display for Caveat {
     }
 }
 
-/// The caveats of the statements that a primary has logged since the last call.
+/// The risks of replica divergence (caveats) in the statements that a primary has logged since the last call.
 ///
 /// # Errors
 /// [`EngineError::Io`], [`EngineError::Mysql`], [`EngineError::Timeout`].

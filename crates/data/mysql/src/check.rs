@@ -1,4 +1,4 @@
-//! Reads everything that a server has, and says what is damaged.
+//! Integrity checks: reads all of a server's tables, and reports corruption.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ const TABLES: &str = "SELECT TABLE_SCHEMA AS s, TABLE_NAME AS t FROM information
 /// Checks every table with its indexes; answers how many there are.
 ///
 /// # Errors
-/// [`EngineError::DataUnusable`] names the first one that is damaged; [`EngineError::Mysql`], [`EngineError::Timeout`].
+/// [`EngineError::DataUnusable`] names the first table that is damaged; [`EngineError::Mysql`], [`EngineError::Timeout`].
 pub async fn check_data(server: &RunningMysql) -> Result<u64, EngineError> {
     let doing = "check the tables";
     let mut checked = 0;

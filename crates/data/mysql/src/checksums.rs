@@ -48,7 +48,7 @@ struct Table {
     row_bytes: u64,
 }
 
-/// A session that holds a snapshot, and one that reads definitions as they are now.
+/// A session that holds a snapshot, and one that reads the current table definitions.
 struct Reader {
     held: AdminConnection,
     definitions: AdminConnection,
@@ -56,7 +56,7 @@ struct Reader {
 }
 
 impl RunningMysql {
-    /// Takes checksums from a position in the rotation on, until the deadline.
+    /// Checksums tables until the deadline, resuming where the previous run stopped.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Io`].

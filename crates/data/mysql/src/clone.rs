@@ -1,4 +1,4 @@
-//! A copy of a working MySQL by its clone plugin.
+//! Online copies of a running MySQL, with its clone plugin.
 //!
 //! The plugin copies InnoDB's files beside its redo log, and holds commits back only at the very end. It leaves out the binary log,
 //! which followers and archives go by, and the rows of other engines' tables. Both are added.
@@ -57,7 +57,8 @@ impl RunningMysql {
 
     /// Clones InnoDB into `data`, and copies the files of other engines into `aside`. True if there are such tables.
     ///
-    /// The plugin does not report its consistency point beforehand, so those tables take no writes for all of its time.
+    /// The clone plugin does not report its consistency point beforehand, so non-InnoDB tables are locked against writes for the
+    /// whole clone.
     async fn clone_with_others(&self, data: &Path, aside: &Path) -> Result<bool, EngineError> {
         let others = self.tables_without_transactions().await?;
         let locks = self.session();

@@ -1,7 +1,7 @@
 //! MySQL 8's usual collation, for servers that do not have it: dumps of MySQL 8 name it in every table.
 //!
-//! MariaDB has it from 11.4.5 on, under MySQL's number: tables go on there as they are. Before, a server takes it from a
-//! description beside those of its installation. It sorts by Unicode 5.2 then, where MySQL goes by 9.0.
+//! MariaDB has the collation from 11.4.5 on, under MySQL's id, so existing tables keep working after an upgrade. Older servers
+//! load it from a definition beside those of its installation. It sorts by Unicode 5.2 then, where MySQL goes by 9.0.
 
 use std::fs;
 use std::io;

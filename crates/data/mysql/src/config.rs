@@ -2,7 +2,7 @@
 //!
 //! Invariants
 //! - Settings that replication, durability or the administrator's access stand on cannot be overridden.
-//! - A value cannot leave its quotes, nor a name its line.
+//! - No injection: a value cannot escape its quotes, nor a name its line.
 //! - The server reads this file and no other (`--defaults-file`).
 
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ const MARIADB_COLLATION: &str = "utf8mb4_general_ci";
 pub enum MysqlRole {
     /// Takes writes: what it acknowledges is on its disk.
     Writer {
-        /// Whether pages are written twice: needed unless a crash cannot leave half of 16 KiB behind.
+        /// Whether InnoDB's doublewrite buffer is on. It is needed unless a crash cannot tear a 16 KiB page.
         doublewrite: bool,
         /// Whether the storage persists writes in order. Commits then fsync only the binlog: InnoDB's redo log was written before
         /// it, and recovery finds in the binlog what to commit.
@@ -93,7 +93,7 @@ pub struct MysqlConfig {
     pub role: MysqlRole,
     /// Whether the server starts read-only for clients, although it is a primary.
     pub reads_only: bool,
-    /// The answers for Aurora's drivers, where the server belongs to a cluster.
+    /// The values that Aurora's drivers query, if the server belongs to a cluster.
     pub aurora: Option<AuroraFacts>,
     /// The login server that verifies users' tokens, if there is one.
     pub token_desk: Option<DeskAddress>,
@@ -110,7 +110,7 @@ pub struct AuroraFacts {
     pub members: String,
 }
 
-/// A number for the server of a member, made of its id.
+/// Derives a replication `server_id` from a member's id.
 #[must_use]
 pub fn server_id(member: &str) -> u32 {
     let hash = fnv1a(member.as_bytes());

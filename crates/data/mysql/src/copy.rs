@@ -1,7 +1,7 @@
 //! Chooses how to make a crash-consistent copy of a running server's data.
 //!
-//! The engines' own mechanisms copy while clients work (`backup_tool`, `clone`), and take some seconds however small the data is.
-//! Pausing the server (`still`) needs nothing of the engine, and lasts as long as the copy.
+//! The engines' own mechanisms copy online, while clients work (`backup_tool`, `clone`), and take some seconds however small the
+//! data is. Pausing the server (`still`) needs nothing of the engine, and lasts as long as the copy.
 
 use std::io::{self, Read};
 use std::path::Path;
@@ -18,7 +18,7 @@ use crate::server::{MysqlHost, MysqlServer};
 /// Data up to this size is copied within a pause that clients hardly notice. An empty MySQL already takes most of this size.
 const BRIEF_PAUSE_BYTES_MAX: u64 = 128 << 20;
 
-/// Where a copy goes: a server that may be started on it, with the configuration and administrator's password for that.
+/// The destination of a data copy: a server that can be started on it, with its configuration and administrator's password.
 #[derive(Debug)]
 pub struct CopyPlace {
     /// The server for the copy. Its folder is inside the source server's, and has no data yet.
@@ -97,7 +97,8 @@ impl RunningMysql {
         Ok(why.map(Wait::Paused))
     }
 
-    /// Whether [`RunningMysql::stream_copy`] is the way to copy the server, given its tool. MySQL's plugin only writes into a folder.
+    /// Whether [`RunningMysql::stream_copy`] is the way to copy the server, if mariadb-backup is installed. MySQL's clone plugin
+    /// only writes into a folder.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -105,7 +106,7 @@ impl RunningMysql {
         Ok(self.flavour() == Flavour::Mariadb && !self.is_small()?)
     }
 
-    /// Why the server cannot be copied while it works; none when it can.
+    /// Why the server cannot be copied online; none when it can.
     pub(crate) async fn lacks_for_hot_copy(
         &self,
         host: &MysqlHost,
@@ -128,7 +129,7 @@ impl RunningMysql {
 
 /// Gives a copy the binary log up to `bytes` of the file `last`. Blocks.
 ///
-/// The files before it never change, so both folders share them.
+/// Earlier binlog files never change, so both folders share them by hard links.
 pub(crate) fn add_log(from: &Path, to: &Path, last: &str, bytes: u64) -> io::Result<()> {
     let mut part = fs::File::open(from.join(last))?.take(bytes);
     if io::copy(&mut part, &mut fs::File::create(to.join(last))?)? != bytes {

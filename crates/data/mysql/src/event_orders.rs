@@ -1,7 +1,8 @@
 //! Tracks which scheduled events the statements in a binlog enable or disable.
 //!
-//! An applier forgets that (see `events`), and the list of disabled events follows each change with a short delay. A restore may
-//! end within that delay, and logs of earlier versions have no list. So it reads the statements themselves.
+//! A replication applier loses a scheduled event's status (see `events`), and the list of disabled events follows each change
+//! with a short delay. A restore may end within that delay, and logs of earlier versions have no list. So the restore reads the
+//! statements themselves.
 
 use std::collections::BTreeMap;
 use std::iter::Peekable;
@@ -9,10 +10,10 @@ use std::iter::Peekable;
 use crate::binlog::Statement;
 use crate::words::Words;
 
-/// An event's database and name, in lower case.
+/// A scheduled event's database and name, in lower case.
 type Name = (String, String);
 
-/// Whether each event is enabled, by the last statement that said so.
+/// Whether each scheduled event is enabled, by the last statement that said so.
 #[derive(Debug, Default)]
 pub(crate) struct EventOrders(BTreeMap<Name, bool>);
 
@@ -24,7 +25,7 @@ impl EventOrders {
             .copied()
     }
 
-    /// Takes in the log's next statement.
+    /// Records the effect of the binlog's next statement on scheduled events.
     pub(crate) fn note(&mut self, statement: &Statement<'_>) -> Option<()> {
         let mut words = Words::of(statement.text).peekable();
         let creates = words.next_if(|word| word == "create" || word == "alter")? == "create";

@@ -1,7 +1,7 @@
 //! Scheduled events on servers that change roles.
 //!
-//! A follower holds every event as one that it must not run, those that are disabled too. So whoever takes writes keeps a list of
-//! the disabled ones, which followers get as any table, and a follower that comes to lead wakes all others.
+//! A replica marks every scheduled event as disabled on replicas, which hides whether a user had disabled it. So the primary
+//! lists the disabled events in a replicated table, and a promoted replica enables all others.
 
 use quorate_engines::EngineError;
 
@@ -60,8 +60,8 @@ pub async fn note_disabled_events(server: &RunningMysql) -> Result<(), EngineErr
     Ok(())
 }
 
-/// Gives a former replica's scheduled events the status that they had on its source. `orders` take precedence over the table of
-/// disabled events.
+/// Gives a former replica's scheduled events the status that they had on its source. The statuses from the binlog (`orders`) take
+/// precedence over the table of disabled events.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Parameter`].

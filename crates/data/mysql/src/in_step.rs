@@ -42,7 +42,8 @@ const NEEDED_OF_MYSQL: [&[u8]; 3] = [
 /// Serializes the module's installation and load test, since servers that start together use the same file.
 static TRYING: Mutex<()> = Mutex::new(());
 
-/// The module for the host's version; none where that version has no use for it, which is logged once.
+/// Installs the preloaded module that hardens semi-synchronous replication, and returns its path. None if it is unavailable for
+/// this version, which is logged once.
 pub(crate) fn provide(host: &MysqlHost) -> Option<PathBuf> {
     let MysqlInstall {
         flavour, version, ..

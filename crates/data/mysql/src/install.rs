@@ -50,10 +50,10 @@ pub struct MysqlInstall {
 }
 
 impl MysqlInstall {
-    /// The complete installations of a root.
+    /// The complete installations in an engine root (unpacked image).
     ///
     /// # Errors
-    /// [`EngineError::Root`] when one is there that cannot be run on this host.
+    /// [`EngineError::Root`] when the root has an installation that cannot be run on this host.
     pub fn open_in(root: &EngineRoot) -> Result<Vec<MysqlInstall>, EngineError> {
         let place = Place::within(root);
         // Look for MariaDB first: its packages also install a `mysqld` symlink, and a root never has both engines.
@@ -90,7 +90,7 @@ impl MysqlInstall {
         }])
     }
 
-    /// Why a server of a root is not among those of [`MysqlInstall::open_in`].
+    /// Why a server in an engine root is not among those of [`MysqlInstall::open_in`].
     #[must_use]
     pub fn skipped_in(root: &EngineRoot) -> Option<String> {
         let place = Place::within(root);
@@ -113,7 +113,7 @@ impl MysqlInstall {
         self.place.modules(of_node)
     }
 
-    /// The options that every program of the installation needs.
+    /// The `--basedir` option that the programs of a relocated installation need.
     pub(crate) fn options(&self) -> Option<OsString> {
         let mut option = OsString::from("--basedir=");
         option.push(self.base.as_ref()?);
@@ -171,8 +171,8 @@ fn check_age(flavour: Flavour, version: MysqlVersion) -> Result<(), String> {
     Ok(())
 }
 
-/// Every complete installation of one flavour in `configured` folders, Debian's and on PATH, newest version first; one a version,
-/// earlier places first.
+/// Every complete installation of one flavour in `configured` folders, Debian's and on PATH, newest version first; for each
+/// version, the first one found.
 ///
 /// # Errors
 /// [`EngineError::ServerMissing`] when there is none; it names Debian's package.

@@ -1,4 +1,4 @@
-//! One MySQL or MariaDB member: its folder, its configuration, its server, and the questions asked of it.
+//! One MySQL or MariaDB member: its folder, its configuration, its server, and its administrative queries.
 //!
 //! The administrator ([`ADMIN_USER`]) logs in over the Unix socket alone, with a password that each start makes anew and that
 //! nobody but the running node knows. Followers come with a client certificate ([`REPLICATION_USER`]).
@@ -111,5 +111,5 @@ pub use writes::FREE_STORAGE_ROLE;
 
 /// The administrator's account: every privilege, over the Unix socket only.
 pub const ADMIN_USER: &str = "rdsadmin";
-/// The account that follows; comes with a client certificate of that name only.
+/// The replication account. It authenticates only with a client certificate of that name.
 pub const REPLICATION_USER: &str = "rdsrepladmin";

@@ -1,8 +1,8 @@
 //! The numbers of a standby's binary log files.
 //!
-//! Its log has the primary's transactions at other positions. Under the same file names, a client that keeps a file and a
-//! position would go on at a wrong position after a failover, and might not notice. Under other names the server refuses that
-//! client.
+//! A standby's binlog has the primary's transactions at other positions. Under the same file names, a client that keeps a file
+//! and a position would go on at a wrong position after a failover, and might not notice. Under other names the server refuses
+//! that client.
 
 use std::fs::File;
 

@@ -17,7 +17,8 @@ use crate::procedures::{RETENTION, configured};
 use crate::running::RunningMysql;
 
 const HOUR_S: u64 = 3_600;
-/// How long a follower may be away before it has to be made anew. Time in which the server was off does not count.
+/// How long a follower may be disconnected before its binlog expires and it must be rebuilt. Time in which the server was off
+/// does not count.
 const FOLLOWER_AWAY: Duration = Duration::from_secs(HOUR_S);
 /// Extra binlog retention, so that needed logs survive this long if the expiry setting is not refreshed.
 const MARGIN_S: u64 = 1_800;
@@ -157,7 +158,7 @@ pub async fn purge_logs_beyond(
     Ok(!server.paths().data().join(&files[0].name).exists())
 }
 
-/// How many of the oldest files go. The newest one always stays.
+/// How many of the oldest binlog files to purge. The newest one always stays.
 fn decide_purged(files: &[LogFile], bytes_max: u64, needed_age: Duration) -> usize {
     let mut bytes: u64 = files.iter().map(|file| file.bytes).sum();
     let mut purged = 0;
@@ -175,7 +176,7 @@ fn decide_age_s(users_hours: u64, oldest_needed: Option<UnixMillis>, now: UnixMi
     hours.saturating_mul(HOUR_S).max(FOLLOWER_AWAY.as_secs())
 }
 
-/// Whether a log file is there only because somebody holds it back.
+/// Whether a binlog file is older than the retention for disconnected replicas, and so is kept only for the archive or for users.
 pub(crate) fn is_held_back(file: &fs::Metadata) -> bool {
     let age = file.modified().ok().and_then(|at| at.elapsed().ok());
     age.is_some_and(|age| age > FOLLOWER_AWAY)

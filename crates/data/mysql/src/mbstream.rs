@@ -1,7 +1,8 @@
 //! Reads what `mariadb-backup --stream=mbstream` writes: chunks of many files, interleaved.
 //!
-//! InnoDB's tablespaces are nearly all of it. The tool copies each once, in order and without a lock, so they are handed on as they
-//! come. It copies the other files while it holds the server's locks, and may rewrite, rename or remove them. They go into a folder.
+//! InnoDB's tablespaces are nearly all of the stream. The tool copies each once, in order and without a lock, so they are handed
+//! on as they come. It copies the other files while it holds the server's locks, and may rewrite, rename or remove them. They go
+//! into a folder.
 
 use std::collections::HashMap;
 use std::fs::{self, File};

@@ -1,10 +1,11 @@
 //! MEMORY tables on a server that follows another one.
 //!
-//! Their rows are in no file, so a follower starts with these tables empty while its source has rows in them. Three things follow:
-//! - Its applier must pass over changes of rows that it lacks. The engines can only do that for all tables alike.
-//! - A server logs a `TRUNCATE` when it first opens such a table. A follower must log nothing of its own, so it opens them all at
-//!   its start, unlogged.
-//! - A follower that comes to lead has only some of the rows. It empties the tables, as the restart of a failover does at AWS.
+//! The rows of MEMORY tables are in no file, so a follower starts with these tables empty while its source has rows in them.
+//! Three things follow:
+//! - A replica's applier must skip changes of rows that it lacks. The engines can only do that for all tables alike.
+//! - A server logs a `TRUNCATE` when it first opens a MEMORY table. A follower must log nothing of its own, so it opens them all
+//!   at its start, unlogged.
+//! - A promoted replica has only some of the rows. It empties its MEMORY tables, as the restart of a failover does at AWS.
 
 use std::ffi::OsString;
 use std::fs::{self, File};

@@ -1,4 +1,4 @@
-//! The few parameters whose names or values differ between a group, the configuration file and a running server.
+//! The few parameters whose names or values differ between a parameter group, the configuration file and a running server.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,8 @@ pub(crate) fn is_on(value: &str) -> bool {
         .any(|on| on.eq_ignore_ascii_case(value))
 }
 
-/// A group's parameters as a server takes them, and the names of those that it lacks. One group may serve both flavours.
+/// Adapts a parameter group's values to this server, and also returns the names of those that it lacks. One group may serve both
+/// MySQL and MariaDB.
 pub(crate) fn fitting(
     (flavour, version): (Flavour, MysqlVersion),
     parameters: BTreeMap<String, String>,

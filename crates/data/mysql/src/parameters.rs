@@ -16,7 +16,7 @@ use crate::writes::{LOCK_WAIT_TIMEOUT, WAIT};
 const DOING: &str = "set a parameter";
 const LACKING: &str = "this instance's engine does not have it";
 const UNKNOWN_VARIABLE: u16 = 1193;
-/// The errors for a variable that is read-only, and for one that an option of the start keeps as it is.
+/// The error codes for a read-only variable, and for one that a startup option locks.
 pub(crate) const SET_AT_START: [u16; 2] = [1238, 1290];
 /// Dynamic parameters that we still apply only at a restart. Changing them online works only in part, or disturbs clients and
 /// backups.
@@ -232,14 +232,14 @@ impl RunningMysql {
     }
 }
 
-/// Whether a variable that shows `present` has this value.
+/// Whether a variable's current value, `present`, is equivalent to `value`.
 fn is_same(present: &str, value: &str) -> bool {
     present.eq_ignore_ascii_case(value)
         || number(present).is_some_and(|present| Some(present) == number(value))
 }
 
-/// Whether a variable that shows `present` surely has not this value. Servers round numbers to their blocks, and spell lists in
-/// their own way.
+/// Whether a variable's current value, `present`, certainly differs from `value`. Servers round numbers to block sizes, and
+/// reformat lists.
 fn is_another(present: &str, value: &str) -> bool {
     let is_word =
         |text: &str| !text.is_empty() && text.chars().all(|c| c.is_ascii_alphabetic() || c == '_');

@@ -1,7 +1,7 @@
 //! Password hashes: MariaDB `mysql_native_password`'s twofold SHA-1, MySQL `caching_sha2_password`'s digest.
 //!
-//! Every client of MySQL 5.7, 8 and MariaDB can log in with the first. It has no salt: anyone who reads it can try passwords, and
-//! can log in with no more than it. Neither is ever shown.
+//! Every client of MySQL 5.7, 8 and MariaDB can log in with `mysql_native_password`. Its hash has no salt: anyone who reads it
+//! can try passwords, and can log in with no more than it. Neither hash is ever shown.
 
 use quorate_engines::EngineError;
 use rand::RngCore;
@@ -15,7 +15,7 @@ use crate::install::MysqlVersion;
 pub(crate) const NATIVE: &str = "mysql_native_password";
 /// From this version on, RDS creates accounts with SHA-2 authentication.
 const SHA2_SINCE: MysqlVersion = MysqlVersion(8, 4, 0);
-/// How MySQL marks such a digest, and that it took 5,000 rounds.
+/// The prefix of a `caching_sha2_password` digest with 5,000 rounds.
 const SHA2_MARK: &str = "$A$005$";
 const SHA2_ROUNDS: usize = 5_000;
 const SALT_CHARS: usize = 20;
@@ -31,7 +31,7 @@ pub struct PasswordHash {
 }
 
 impl PasswordHash {
-    /// Takes what [`password_hash`] gave, alone or after what [`sha2_hash`] gave and a space.
+    /// Parses the output of [`password_hash`], optionally preceded by that of [`sha2_hash`] and a space.
     ///
     /// # Errors
     /// [`EngineError::Parameter`] for anything else: a clear password must never reach the server.

@@ -2,9 +2,9 @@
 //! are `quorate_aurora.c` and `quorate_iam.c` in `module/mariadb` and `module/mysql`. Both also get `quorate_limits.c`, which
 //! keeps `SUPER` and `FILE` from users.
 //!
-//! This program carries them built. A server takes plugins from one folder alone: that one has links to all those of the
-//! installation beside ours. Each version of the server's program has to show once that it fits each of them: a plugin that does
-//! not fit could end every server at a client's query.
+//! The compiled plugins are embedded in this program. A server loads plugins from only one folder, so ours also has links to the
+//! installation's. Each plugin is tested once against each server version: an incompatible one could crash every server at a
+//! client's query.
 
 use std::fs;
 use std::io;

@@ -29,7 +29,7 @@ const TABLE: &str = "mysql.rds_configuration";
 
 /// The procedures with their parameters and bodies.
 ///
-/// Even if interrupted, none leaves the binlog disabled in a writer's session, whose later writes would not replicate.
+/// Even if interrupted, no procedure leaves the binlog disabled in a writer's session, whose later writes would not replicate.
 /// `module/procedure_needs.h` lists the statements that need an administrator.
 const PROCEDURES: [(&str, &str); 9] = [
     ("rds_kill(IN thread BIGINT)", "KILL CONNECTION thread"),

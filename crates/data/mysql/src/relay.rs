@@ -17,7 +17,7 @@ use crate::binlog::{
 use crate::event_orders::EventOrders;
 use crate::gtid_set::GtidSet;
 
-/// One member's archived binlog. A promotion goes on in another copy's, which is the next leg.
+/// One member's archived binlog. After a promotion, the archive continues with the new primary's binlog.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct BinlogLeg {
     /// Its files, in order.
@@ -54,7 +54,7 @@ pub(crate) struct Relay {
     folder: PathBuf,
     /// The prefix of the files' names.
     stem: &'static str,
-    /// The times of transactions that came after the target time, in the present leg.
+    /// The range of transaction timestamps that count as after the restore's target, in the current member's binlog.
     late_us: Range<u64>,
     /// The transactions to include, if the target is a GTID set and not a time.
     seen: Option<GtidSet>,
@@ -77,8 +77,8 @@ enum Left {
 }
 
 impl Relay {
-    /// Writes the relay logs for a copy that has the transactions `has` into `folder`, and removes each file of `legs` that is used
-    /// up. Blocks.
+    /// Writes the relay logs for a copy that has the transactions `has` into `folder`, and removes each archived binlog file of
+    /// `legs` once it is consumed. Blocks.
     pub(crate) fn write(
         (folder, stem): (&Path, &'static str),
         legs: &[BinlogLeg],

@@ -1,7 +1,7 @@
 //! MyISAM and Aria tables that were open when a follower was killed or copied.
 //!
-//! Their rows are written at once, and their indexes may be behind. MySQL repairs no such table by itself. MariaDB does at the first
-//! use, but can fail that statement. Either would stop the applier, so a follower repairs them before it follows.
+//! MyISAM and Aria write rows at once, and their indexes may be behind. MySQL repairs no such table by itself. MariaDB does at
+//! the first use, but can fail that statement. Either would stop the applier, so a follower repairs them before it follows.
 
 use std::fs::File;
 use std::io;

@@ -1,7 +1,7 @@
 //! PITR: replays the archived binlog onto a base backup.
 //!
-//! The server's own applier does it, from relay logs, as on a follower. A client that is fed the log as text cannot: it splits
-//! transactions, stops at statements that failed halfway on the source, and has a limit of size.
+//! The server's own applier replays the binlog, from relay logs, as on a follower. A client that is fed the log as text cannot:
+//! it splits transactions, stops at statements that failed halfway on the source, and has a limit of size.
 
 use std::fs;
 use std::time::Duration;
@@ -68,8 +68,8 @@ const OF_MYSQL: Channel = Channel {
 };
 
 impl MysqlServer {
-    /// Replays archived binlogs onto a copy, up to a point in time or else to their end. The files of `legs` are used up. No
-    /// server runs on the copy before or afterwards, and it is durable when this returns.
+    /// Replays archived binlogs onto a copy, up to a point in time or else to their end. The binlog files in `legs` are consumed.
+    /// No server runs on the copy before or afterwards, and it is durable when this returns.
     ///
     /// # Errors
     /// As [`MysqlServer::launch`] and `RunningMysql::wait_ready`; [`EngineError::Io`] when the log has a gap or is damaged;

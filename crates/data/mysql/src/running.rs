@@ -32,7 +32,7 @@ use crate::{ADMIN_USER, memory_tables};
 const POLL_PAUSE_MIN: Duration = Duration::from_millis(5);
 const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
 
-/// How long a server that is to stop may take to end its commits and send its followers away.
+/// How long a stopping server may take to finish its commits and disconnect its replicas.
 const QUIET_MAX: Duration = Duration::from_secs(1);
 
 /// A started server. Dropping it kills what it runs.
@@ -56,7 +56,7 @@ pub struct RunningMysql {
     account_watch: AccountWatch,
     /// How far the binlog has been scanned for non-deterministic statements.
     scanned_through: Mutex<Option<ScannedThrough>>,
-    /// The last attempt to follow a server outside.
+    /// The latest attempt to replicate from an external source.
     applying: Mutex<Option<Applying>>,
 }
 
@@ -174,7 +174,8 @@ impl RunningMysql {
             // acknowledgements, and would wait for them forever.
             self.run(DOING, "SET GLOBAL read_only = 1").await?;
         }
-        // A MySQL with followers waits up to eight seconds for idle clients. Followers go on from where they are.
+        // A MySQL with followers waits up to eight seconds for idle clients at shutdown. Disconnected followers resume from their
+        // positions.
         match self.flavour() {
             Flavour::Mariadb => Ok(()),
             Flavour::Mysql if has_standby => self.run(DOING, "SET GLOBAL offline_mode = ON").await,
@@ -274,7 +275,8 @@ impl RunningMysql {
         self.take(&held, EVENT_SCHEDULER).await
     }
 
-    /// Undoes `lead`. The server must restart before it follows, or it would not log what it applies.
+    /// Makes the server read-only again, undoing `lead`. It must restart before it replicates, or it would not log what it
+    /// applies.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -373,12 +375,12 @@ impl RunningMysql {
         Ok(())
     }
 
-    /// The rows of one statement of the administrator.
+    /// Runs one statement as the administrator, and returns its rows.
     pub(crate) async fn ask(&self, doing: &str, sql: &str) -> Result<Vec<Row>, EngineError> {
         self.admin.ask(doing, sql).await
     }
 
-    /// As `ask`, of a statement that may run for longer.
+    /// As `ask`, with a custom timeout.
     pub(crate) async fn ask_within(
         &self,
         within: Duration,
@@ -388,12 +390,12 @@ impl RunningMysql {
         self.admin.ask_within(within, doing, sql).await
     }
 
-    /// As `ask`, about the binary log.
+    /// As `ask`, on the administrator's separate connection for binlog queries.
     pub(crate) async fn ask_log(&self, doing: &str, sql: &str) -> Result<Vec<Row>, EngineError> {
         self.log_admin.ask(doing, sql).await
     }
 
-    /// Statements of the administrator in a session of their own.
+    /// Runs statements as the administrator, in a separate session.
     pub(crate) async fn ask_apart(
         &self,
         doing: &str,
@@ -402,7 +404,7 @@ impl RunningMysql {
         self.admin.ask_apart(doing, statements).await
     }
 
-    /// One statement of the administrator.
+    /// Runs one statement as the administrator.
     pub(crate) async fn run(&self, doing: &str, sql: &str) -> Result<(), EngineError> {
         self.ask(doing, sql).await.map(drop)
     }

@@ -1,4 +1,4 @@
-//! Reads the statements in a running server's own log, each one once.
+//! Reads the statements in a running server's own binlog, each one once.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -20,14 +20,14 @@ use crate::running::RunningMysql;
 use crate::writes::UNLOGGED;
 use crate::{memory_tables, plugin};
 
-/// The installation, account and guard that all MySQL or MariaDB servers of a node share.
+/// The installation, account and supervisor program that all MySQL or MariaDB servers of a node share.
 #[derive(Debug, Clone)]
 pub struct MysqlHost {
     /// The programs.
     pub install: MysqlInstall,
     /// The account that the servers run as.
     pub account: EngineAccount,
-    /// The guard process that the node starts the programs through.
+    /// The supervisor program under which the servers and tools run.
     pub guard: GuardProgram,
     /// The folder of the extra modules that servers load.
     pub modules: PathBuf,
@@ -78,7 +78,7 @@ impl MysqlServer {
         &self.host.account
     }
 
-    /// The server's installation, account and guard.
+    /// The server's installation, account and supervisor program.
     pub(crate) fn host(&self) -> &MysqlHost {
         &self.host
     }

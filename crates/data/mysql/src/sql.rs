@@ -202,7 +202,7 @@ impl SqlServer for RunningMysql {
     }
 }
 
-/// A server of the later version, with the server whose data it is for.
+/// A major version upgrade: the target version's tool, and the running server whose data it upgrades.
 pub struct MysqlUpgradeTool {
     /// The upgrade tool of the target version.
     pub tool: MysqlUpgrade,

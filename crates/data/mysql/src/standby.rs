@@ -2,11 +2,12 @@
 //!
 //! Invariants
 //! - Only one incarnation of a standby may acknowledge. Each comes with an account of its own, and those of others are gone.
-//! - Once the barrier has passed, the standby has received every earlier commit, and each later one before its client hears
-//!   of it.
+//! - Once the standby is proven in sync (the sync barrier), the standby has received every earlier commit, and each later one
+//!   before its client hears of it.
 //!
-//! While a writer only *listens*, commits wait briefly at most, and not at all while the follower is behind. The server requests
-//! an acknowledgement only for its latest write, so an acknowledgement means that the follower has caught up.
+//! While a writer only *listens* (semi-synchronous replication with a short timeout), commits wait briefly at most, and not at
+//! all while the follower is behind. The server requests an acknowledgement only for its latest write, so an acknowledgement
+//! means that the follower has caught up.
 
 use std::time::Duration;
 
@@ -34,7 +35,7 @@ const HEARTBEATS: &str = "CREATE TABLE IF NOT EXISTS mysql.rds_heartbeat2 (id IN
     ENGINE = InnoDB";
 const PROBE: &str =
     "INSERT INTO mysql.rds_heartbeat2 VALUES (1, 1) ON DUPLICATE KEY UPDATE value = value + 1";
-/// Codes for a thread, and a table, that is not there.
+/// The server's error codes for an unknown thread and an unknown table.
 pub(crate) const NO_SUCH_THREAD: u16 = 1094;
 pub(crate) const NO_SUCH_TABLE: u16 = 1146;
 
@@ -215,7 +216,7 @@ fn variables(server: &RunningMysql) -> (&'static str, &'static str) {
     )
 }
 
-/// Whether every commit waits already.
+/// Whether every commit already waits for the standby.
 pub(crate) async fn waits(server: &RunningMysql) -> Result<bool, EngineError> {
     let (timeout, enabled) = variables(server);
     let asked = format!(

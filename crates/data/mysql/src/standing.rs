@@ -74,8 +74,8 @@ const OF_MYSQL: Settings = &[
     ("replica_net_timeout", "10"),
     // Disable the X plugin, which would listen on a port of its own.
     ("mysqlx", "OFF"),
-    // The authentication plugin of older clients: 8.0 makes accounts of that kind, as at AWS, 8.4 has it and does not load it by
-    // itself.
+    // Enable native password authentication for older clients. On 8.0, accounts use it, as at AWS. 8.4 has the plugin, but does
+    // not load it by default.
     (
         "loose_default_authentication_plugin",
         "mysql_native_password",

@@ -52,7 +52,7 @@ impl Drop for Standing {
 fn stands(pid: Pid) -> io::Result<bool> {
     for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
         let stat = fs::read_to_string(thread?.path().join("stat"))?;
-        // The state stands after the name, which may have parentheses in it.
+        // In `/proc`'s `stat` file, the state follows the process name, which may contain parentheses.
         let state = stat
             .rsplit_once(") ")
             .and_then(|(_, rest)| rest.chars().next());
@@ -90,7 +90,7 @@ impl RunningMysql {
         copied.await.map_err(EngineError::io(doing))
     }
 
-    /// Waits for statements that change tables without transactions, and holds further ones back while the session lasts. No
+    /// Waits for statements that change non-transactional tables, and holds further ones back while the session lasts. No
     /// recovery undoes half of such a statement, and the log would bring all of it again.
     async fn settle_tables(&self) -> Result<AdminConnection, EngineError> {
         let locks = match self.flavour() {
@@ -118,7 +118,7 @@ impl RunningMysql {
         Ok(session)
     }
 
-    /// A MySQL's tables with files outside InnoDB, by their quoted names, but for the logs that it keeps as tables.
+    /// Lists MySQL's non-InnoDB tables that have files, by quoted name. The server's log tables are excluded.
     pub(crate) async fn tables_without_transactions(&self) -> Result<Vec<String>, EngineError> {
         const TABLES: &str = "SELECT CAST(table_schema AS CHAR), CAST(table_name AS CHAR) FROM information_schema.tables \
             WHERE engine NOT IN ('InnoDB', 'PERFORMANCE_SCHEMA', 'MEMORY', 'BLACKHOLE') \

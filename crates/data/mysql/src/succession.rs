@@ -1,4 +1,4 @@
-//! The statements with which one server of a cluster's reader replaces another.
+//! SQL for handing a cluster reader's clients over from its old server process to a replacement.
 
 use std::time::Duration;
 
@@ -9,7 +9,8 @@ use crate::flavour::Flavour;
 use crate::follow::text;
 use crate::running::{RunningMysql, of_clients};
 
-/// A session that runs nothing, and has neither a transaction nor a lock. Readers track metadata locks (`blockers`).
+/// The SQL condition for a session that runs nothing, and has neither a transaction nor a lock. Readers track metadata locks
+/// (`blockers`).
 const IS_IDLE: &str = "command = 'Sleep'
     AND id NOT IN (SELECT trx_mysql_thread_id FROM information_schema.innodb_trx)
     AND id NOT IN (SELECT processlist_id FROM performance_schema.metadata_locks

@@ -85,7 +85,8 @@ fn nameless_bytes_as(account: &EngineAccount, pid: u32) -> io::Result<u64> {
     thread.join().expect("measuring does not panic")
 }
 
-/// Ends the sessions whose statement has worked for a second, or else the one that has worked longest. Statements that wait go on.
+/// Ends the sessions whose statement has worked for a second, or else the one that has worked longest. Waiting statements are
+/// spared.
 pub(crate) async fn end_working_sessions(server: &RunningMysql) -> Result<usize, EngineError> {
     const DOING: &str = "end sessions with temporary files";
     let working = format!(

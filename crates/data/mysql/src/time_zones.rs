@@ -1,7 +1,7 @@
 //! Names of time zones, as in `Europe/Berlin`: MariaDB has tables for them, and nothing in them at first.
 //!
-//! Their content comes from this host's time zone database, with the names that it lacks (`zone_names`). Followers get it as they
-//! get everything else.
+//! The content of the time zone tables comes from this host's time zone database, with the names that it lacks (`zone_names`).
+//! Followers get it by replication.
 
 use std::collections::HashMap;
 

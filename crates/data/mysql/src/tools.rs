@@ -14,9 +14,9 @@ use crate::server::MysqlHost;
 const MARIADB_INSTALLER: &str = "mariadb-install-db";
 const MYSQL_INSTALLER: &str = "mysqld-initialize";
 
-/// Makes an empty database, straight in the data folder, which is somebody else's mount and cannot be renamed. Existing content
-/// is removed, and the folder is unusable after a failure. `lower_case` is the parameter `lower_case_table_names`, which MySQL
-/// keeps for good.
+/// Makes an empty database, straight in the data folder, which is a mount point and cannot be renamed. Existing content is
+/// removed, and the folder is unusable after a failure. `lower_case` is the parameter `lower_case_table_names`, which MySQL keeps
+/// for good.
 ///
 /// # Errors
 /// [`EngineError::Tool`], [`EngineError::NoSpace`], [`EngineError::Io`], [`EngineError::AlreadyServed`].
@@ -86,7 +86,7 @@ pub(crate) async fn run(
     run_with(host, paths, tool, command, Some(paths.folder().lock())).await
 }
 
-/// As `run`, beside the server that runs on the folder.
+/// As `run`, for a tool that works while a server is running on the folder.
 pub(crate) async fn run_beside(
     host: &MysqlHost,
     paths: &MysqlPaths,

@@ -1,4 +1,4 @@
-//! Which tables changed around a snapshot in ways that the snapshot does not hide, by the binary log.
+//! Finds in the binlog the tables that changed around a snapshot, in ways that snapshot isolation does not hide.
 //!
 //! A snapshot covers InnoDB's rows alone. Definitions and other engines' rows are read as they are now.
 
@@ -12,7 +12,7 @@ use crate::binlog::{Event, LogReader, end_of, log_files};
 use crate::gtid_set::GtidSet;
 use crate::words::Words;
 
-/// Where a snapshot lies in the log.
+/// The bounds of a checksum snapshot's position in the binlog.
 pub(crate) struct Window {
     /// The GTIDs executed shortly before the snapshot.
     pub(crate) before: GtidSet,
@@ -22,7 +22,7 @@ pub(crate) struct Window {
     pub(crate) unsure_until: Option<BinlogPlace>,
 }
 
-/// The tables that were changed since a window began. Names are in lower case.
+/// The tables that were changed since shortly before a checksum snapshot. Names are in lower case.
 #[derive(Debug, Default)]
 pub(crate) struct Touched {
     /// Tables whose rows were changed by a transaction that the snapshot may have.
@@ -37,7 +37,7 @@ pub(crate) struct Touched {
 }
 
 impl Touched {
-    /// Reads the log from the window's beginning to its present end. Blocks.
+    /// Scans the binlog for changed tables, from shortly before the snapshot to its current end. Blocks.
     pub(crate) fn read(data: &Path, window: &Window) -> io::Result<Touched> {
         let (first, start) = end_of(data, &window.before)?;
         let mut touched = Touched::default();
@@ -133,7 +133,8 @@ mod tests {
         )
     }
 
-    /// The first transaction is before the window, the second is seen, and the third is unsure.
+    /// Scans a test binlog. Its first transaction is before the scanned window, the second is in the snapshot, and the third may
+    /// be.
     fn touched(changes: &[Vec<u8>]) -> Touched {
         let folder = tempfile::tempdir().unwrap();
         let mut bytes = [&MAGIC[..], &event(MARIADB_PREVIOUS, 0, 0, &[0; 4])].concat();

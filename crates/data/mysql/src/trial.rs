@@ -17,7 +17,7 @@ use crate::{
 /// Smoke-tests a MySQL or MariaDB installation. Returns the features that it lacks, one sentence each.
 ///
 /// # Errors
-/// When it cannot start, be copied or be followed.
+/// When the server cannot start, be copied, or replicate to its copy.
 pub async fn try_mysql(
     bench: &TrialBench,
     install: &MysqlInstall,

@@ -1,11 +1,13 @@
 //! Statements in the log that give another result wherever they are applied.
 //!
 //! `ALTER TABLE` is logged as text, so each server fills a new column by itself:
-//! - With `DEFAULT uuid()` each draws its own values. MySQL refuses such a statement (error 1674), and MariaDB offers no way to.
-//! - With `AUTO_INCREMENT` each numbers the rows in the order in which it has stored them. In a table without a key that order
-//!   differs between servers.
+//! - With `DEFAULT uuid()` each server generates its own values. MySQL refuses such a statement (error 1674), and MariaDB offers
+//!   no way to.
+//! - With `AUTO_INCREMENT` each server numbers the rows in the order in which it has stored them. In a table without a key that
+//!   order differs between servers.
 //!
-//! So they are detected: an archive's chain ends before one, and a follower that has applied one is copied afresh.
+//! So non-deterministic statements are detected: the archived binlog chain ends before one, and a follower that has applied one
+//! is copied afresh.
 
 use std::fs;
 

@@ -160,7 +160,7 @@ impl RunningMysql {
         Ok(all)
     }
 
-    /// Whether a variable that shows `ON` or `OFF` is more than a switch.
+    /// Whether a variable that shows `ON` or `OFF` is an enumeration with further values.
     async fn takes_a_third_word(&self, name: &str) -> Result<bool, EngineError> {
         Ok(self.word(name, 2).await?.is_some())
     }

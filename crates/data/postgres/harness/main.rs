@@ -1,4 +1,4 @@
-//! The program that this crate's tests run as guard, and as a node that can be killed.
+//! The program that this crate's tests run as an engine's supervisor (guard), and as a node that can be killed.
 
 use std::collections::BTreeMap;
 use std::env;

@@ -19,7 +19,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The database to connect to until the administrator's own has been created.
 const FIRST_DATABASE: &str = "postgres";
 
-/// Makes the administrator's connections; keeps one of them.
+/// Opens the administrator's connections, and caches one of them.
 #[derive(Debug)]
 pub(crate) struct AdminConnections {
     socket: PathBuf,

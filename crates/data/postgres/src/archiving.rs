@@ -73,7 +73,7 @@ impl RunningPostgres {
     /// The WAL's byte ranges from `after` towards the flushed position `end`, about `bytes_max` in all.
     ///
     /// # Errors
-    /// [`EngineError::Unexpected`] when the server's history has never been at `after`.
+    /// [`EngineError::Unexpected`] when `after` is not in the server's timeline history.
     pub async fn logged(
         &self,
         after: WalPlace,
@@ -116,7 +116,7 @@ impl RunningPostgres {
         })
     }
 
-    /// Lets the server remove what lies before `archived`.
+    /// Lets the server remove the WAL before `archived`.
     ///
     /// # Errors
     /// [`EngineError::Sql`].

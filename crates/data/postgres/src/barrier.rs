@@ -3,14 +3,13 @@
 //! After a reload nothing in SQL tells whether every backend waits already: the switch that they check
 //! (`WalSndCtl->sync_standbys_defined`) is set by the checkpointer some time later. The proof:
 //!
-//! 1. name a standby that does not exist;
-//! 2. commit a probe until one is seen to *wait*: the switch is on. Every commit record written
-//!    from here on waits, and every one that did not wait lies before the log's present end, the
-//!    *barrier*;
-//! 3. name the real standby: the switch stays on between two names;
-//! 4. the probe returns and the standby has the log up to the barrier on disk.
+//! 1. set the synchronous standby's name to one that does not exist;
+//! 2. commit test transactions until one is seen to *wait*: synchronous replication is on. Every commit record written from here
+//!    on waits, and every one that did not wait lies before the log's present end, the *barrier*;
+//! 3. set the real standby's name: synchronous replication stays on across that change;
+//! 4. the test commit returns, and the standby has flushed the WAL up to the barrier position.
 //!
-//! Invariant: whatever goes wrong, also when the future is dropped, the earlier name stands again.
+//! Invariant: whatever goes wrong, also when the future is dropped, the previous synchronous standby name is restored.
 
 use std::time::{Duration, Instant};
 

@@ -5,9 +5,9 @@
 //! standby or writes the log before that. It is then as if the request had come slightly too late, which clients must expect
 //! anyway.
 //!
-//! A server with the module that guards commits (see `commit_guard`) keeps that promise itself, whichever way a cancel comes.
-//! Without it two gaps are left: the backend may enter its commit between the check and the signal, and a cancel inside TLS is
-//! not seen here.
+//! A server with the module that guards commits (see `commit_guard`) itself keeps a cancel from ending the wait for the standby,
+//! whichever way a cancel comes. Without it two gaps are left: the backend may enter its commit between the check and the signal,
+//! and a cancel inside TLS is not seen here.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Reads everything that a server has, and says what is damaged. Changes the data: it is for copies that are thrown away.
+//! Integrity checks: reads all of a server's tables and B-tree indexes, and reports corruption. Changes the data: it is for
+//! copies that are thrown away.
 
 use quorate_engines::EngineError;
 

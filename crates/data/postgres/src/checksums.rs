@@ -53,7 +53,7 @@ struct Reader {
 }
 
 impl RunningPostgres {
-    /// Takes checksums from a position in the rotation on, until the deadline or until a user waits for it.
+    /// Checksums tables, resuming where the previous run stopped. Stops at the deadline, or when it blocks a user.
     ///
     /// # Errors
     /// [`EngineError::Sql`].
@@ -134,8 +134,8 @@ impl RunningPostgres {
     }
 }
 
-/// Has the readers hold the same snapshot, and answers it. A snapshot cannot be shared between databases, so on a busy server
-/// only the first readers may be left.
+/// Makes the per-database sessions take identical snapshots, and returns that snapshot. A snapshot cannot be shared between
+/// databases, so on a busy server only the first sessions may be left.
 async fn hold_one_snapshot(readers: &mut Vec<Reader>) -> Result<Option<String>, EngineError> {
     let mut held = Vec::new();
     for attempt in 0..ATTEMPTS_MAX {

@@ -3,7 +3,7 @@
 //! Invariants
 //! - Settings that replication, fencing or the administrator's access stand on cannot be
 //!   overridden.
-//! - A value cannot leave its quotes, nor a name its line.
+//! - No injection: a value cannot escape its quotes, nor a name its line.
 //! - Nobody but the administrator logs in through the socket; the administrator through nothing else.
 
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ use crate::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE};
 /// reserve.
 const REPLICATION_LINKS_MIN: u32 = 25;
 
-/// Values that stand unless the parameters say otherwise.
+/// Defaults that the parameter group can override.
 const DEFAULTS: [(&str, &str); 12] = [
     // Run pg_cron's jobs in background workers. Otherwise it would connect as each job's user, without a password.
     ("cron.use_background_workers", "on"),
@@ -76,7 +76,7 @@ pub struct PostgresConfig {
     pub synchronous_standby: Option<String>,
     /// Whether pages go to the log whole after each checkpoint. Off only where a crash cannot leave half a page behind.
     pub full_page_writes: bool,
-    /// Whether it is a standby whose files move forward with its primary's (`shared_standby`).
+    /// Whether the server is an Aurora-style standby, which shares its primary's data files (`shared_standby`).
     pub shares_files: bool,
 }
 
@@ -257,8 +257,7 @@ impl PostgresConfig {
         rules.join("\n")
     }
 
-    /// Writes every file into the data folder; `follow` also tells the server to start as a
-    /// follower, or not to.
+    /// Writes all configuration files into the data folder; `follow` also tells the server to start as a follower, or not to.
     pub(crate) fn write(
         &self,
         paths: &MemberPaths,

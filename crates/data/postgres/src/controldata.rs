@@ -39,7 +39,7 @@ const FLOORS: [(&str, &str, u64); 4] = [
 
 /// Raises settings to at least these numbers.
 ///
-/// A default that is enough stays unwritten: a server asks for a restart when such a line leaves its file again.
+/// A sufficient default is not written to the file: removing that line later would make the server report a pending restart.
 pub fn raise_to(settings: &mut BTreeMap<String, String>, floors: &BTreeMap<String, u64>) {
     for (_, name, default) in FLOORS {
         let own = settings

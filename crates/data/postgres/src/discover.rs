@@ -24,7 +24,8 @@ const MAJOR_MIN: u32 = 14;
 /// Where Debian and its relatives put each major version.
 const DEBIAN_ROOT: &str = "/usr/lib/postgresql";
 
-/// Folders of programs in roots, besides Debian's: of Red Hat's packages, of builds of one's own, of some images.
+/// The program folders to search in an engine root, besides Debian's: those of Red Hat's packages, source builds, and some
+/// images.
 const ROOT_BINS: [&str; 4] = [
     "/usr/local/bin",
     "/usr/bin",
@@ -74,10 +75,10 @@ impl PostgresInstall {
         PostgresInstall::inspect(Place::default(), bin)
     }
 
-    /// The complete installations of a root, newest version first.
+    /// The complete installations in an engine root (unpacked image), newest version first.
     ///
     /// # Errors
-    /// [`EngineError::Root`] when one is there that cannot be run on this host, or is too old.
+    /// [`EngineError::Root`] when the root has an installation that cannot be run on this host, or is too old.
     pub fn open_in(root: &EngineRoot) -> Result<Vec<PostgresInstall>, EngineError> {
         let place = Place::within(root);
         let debian = root.names(Path::new(DEBIAN_ROOT)).into_iter();
@@ -204,7 +205,7 @@ impl PostgresInstall {
         self.place.command(&self.program(name), args, shown)
     }
 
-    /// The file system view of a guarded program, with these host folders visible.
+    /// The file system view of a supervised program, with these host folders visible.
     pub(crate) fn view(&self, shown: &[&Path]) -> MountView {
         self.place.view(&[&self.program("postgres")], shown)
     }
@@ -221,8 +222,8 @@ impl PostgresInstall {
     }
 }
 
-/// Every complete installation in `configured`, in Debian's folders and on PATH, newest version
-/// first; one a version, earlier places first.
+/// Every complete installation in `configured`, in Debian's folders and on PATH, newest version first; for each version, the
+/// first one found.
 ///
 /// # Errors
 /// [`EngineError::NotInstalled`] when there is none, with what was incomplete.

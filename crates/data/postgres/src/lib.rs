@@ -1,4 +1,4 @@
-//! One PostgreSQL member: its folder, its configuration, its server, and the questions asked of it.
+//! One PostgreSQL member: its folder, its configuration, its server, and its administrative queries.
 //!
 //! `quorate-engines` supervises the process. This crate must not know who should lead, or what the catalog says.
 
@@ -79,7 +79,7 @@ pub use writes::{end_writes_before, server_time};
 pub const ADMIN_ROLE: &str = "rdsadmin";
 /// The database that the administrator connects to once it is there; nobody else may.
 pub const ADMIN_DATABASE: &str = "rdsadmin";
-/// The role that copies, follows and rewinds; comes with a client certificate of that name only.
+/// The role for base backups, replication and rewinds. It authenticates only with a client certificate of that name.
 pub const REPLICATION_ROLE: &str = "rdsrepladmin";
 /// The role whose members log in with tokens, where the instance offers that.
 pub const TOKEN_ROLE: &str = "rds_iam";

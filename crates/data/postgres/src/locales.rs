@@ -1,8 +1,8 @@
 //! The locales that databases sort by, the same on every host.
 //!
 //! Indexes depend on the collation order, and C libraries change theirs. So this program brings locales of its own, which never
-//! change (`locales/`), and new data is made with them. A mark in the data folder tells so and goes with every copy: data from
-//! before, or from a host whose C library cannot read them, stays with the locales of its host.
+//! change (`locales/`), and new data is made with them. A marker file in the data folder records that, and goes with every copy:
+//! data from before, or from a host whose C library cannot read them, stays with the locales of its host.
 
 use std::ffi::OsString;
 use std::fs;
@@ -54,7 +54,7 @@ pub(crate) fn mark(data: &Path, account: &EngineAccount) -> io::Result<()> {
 /// The command prefix that makes a program find the bundled locales.
 ///
 /// # Errors
-/// When they cannot be put into the folder of modules.
+/// When the bundled locales cannot be put into the folder of modules.
 pub(crate) fn before_command(host: &PostgresHost) -> io::Result<Vec<OsString>> {
     let mut variable = OsString::from("LOCPATH=");
     variable.push(provide(&host.modules)?);

@@ -22,7 +22,7 @@ use tokio::process::Command;
 use crate::server::PostgresHost;
 use crate::tools::PostgresTools;
 
-/// One module.
+/// A C library of ours that PostgreSQL servers preload.
 struct Module {
     name: &'static str,
     source: &'static str,
@@ -144,7 +144,7 @@ impl Module {
         }
     }
 
-    /// Takes the module that this program carries, else compiles one.
+    /// Installs the precompiled module embedded in this program, or else compiles it.
     async fn build(
         &self,
         host: &PostgresHost,

@@ -17,11 +17,11 @@ pub struct ServerState {
     pub timeline: TimelineId,
     /// The timeline in its control file, which is what a rewind to this server goes by.
     pub checkpoint_timeline: TimelineId,
-    /// Its own log up to here is on disk; `None` in recovery.
+    /// The server's own WAL flush LSN; `None` in recovery.
     pub flush: Option<WalPosition>,
     /// Received from upstream and on disk; `None` when nothing was received since its start.
     pub receive: Option<WalPosition>,
-    /// Applied; `None` when nothing was since its start.
+    /// The replay LSN; `None` if nothing was replayed since the server's start.
     pub replay: Option<WalPosition>,
     /// Whether it is currently streaming from an upstream.
     pub streaming: bool,
@@ -73,10 +73,9 @@ pub struct ReplicationSlot {
     pub physical: bool,
     /// The walsender that uses it.
     pub active_pid: Option<i32>,
-    /// The oldest log that is kept for it.
+    /// The oldest WAL position that the slot retains.
     pub restart: Option<WalPosition>,
-    /// `reserved`, `extended`, `unreserved` or `lost`: a lost one cannot be followed through any
-    /// more.
+    /// `reserved`, `extended`, `unreserved` or `lost`: a lost slot can no longer be used for replication.
     pub wal_status: Option<String>,
 }
 
@@ -213,7 +212,7 @@ pub async fn create_slot(client: &Client, name: &str) -> Result<(), EngineError>
 /// Drops a slot if it is there; ends the walsender that uses it first.
 ///
 /// # Errors
-/// [`EngineError::Sql`] also when a follower keeps coming back to it.
+/// [`EngineError::Sql`] also when a follower keeps reconnecting to the slot.
 pub async fn drop_slot(client: &Client, name: &str) -> Result<(), EngineError> {
     const TRIES_MAX: u32 = 20;
     let doing = format!("drop the slot {name}");

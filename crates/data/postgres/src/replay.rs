@@ -127,7 +127,7 @@ impl PostgresServer {
     }
 }
 
-/// Completes the log's files for a server, and reads them. Blocks.
+/// Prepares the restored WAL files for replay, and scans them. Blocks.
 fn prepare_log<T>(
     data: &Path,
     consistent_at: WalPosition,

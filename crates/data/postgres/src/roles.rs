@@ -5,7 +5,7 @@
 //! these roles, and the replication role, are marked superuser, which is what keeps `CREATEROLE` from handing them out; none of
 //! the first has a login, the last comes with a certificate only.
 //!
-//! All of it can be run again at any time.
+//! All of this module's SQL is idempotent.
 
 use quorate_engines::EngineError;
 use tokio_postgres::Client;

@@ -1,7 +1,7 @@
 //! A server that has been started.
 //!
 //! Invariants
-//! - Nothing of the server survives [`RunningPostgres`], as nothing does its process.
+//! - No process of the server outlives [`RunningPostgres`].
 //! - The configuration changes under one lock, so that files and memory never disagree.
 
 use std::collections::BTreeMap;
@@ -35,7 +35,7 @@ pub struct RunningPostgres {
     pub(crate) config: Mutex<PostgresConfig>,
     modules: Modules,
     pub(crate) admin: AdminConnections,
-    /// The settings that the last reload passed over, with the reasons.
+    /// The settings that the last reload rejected, with the reasons.
     pub(crate) refused: Mutex<BTreeMap<String, String>>,
     /// The settings that wait for a restart, with the time of the reload that they were read after.
     pending: Mutex<(String, Vec<String>)>,
@@ -173,8 +173,8 @@ impl RunningPostgres {
         self.apply(&mut held, config)
     }
 
-    /// As [`RunningPostgres::reload`], and waits until the server has read the files: what is asked of it from then on,
-    /// as which settings wait for a restart, is answered by them.
+    /// As [`RunningPostgres::reload`], and waits until the server has read the files: later queries, such as for settings pending
+    /// a restart, reflect the new configuration.
     ///
     /// # Errors
     /// Those of `reload`; [`EngineError::Sql`]; [`EngineError::Timeout`] after `within`.
@@ -210,7 +210,7 @@ impl RunningPostgres {
         Ok(known.1.clone())
     }
 
-    /// The reload itself. Does not wait: the server reads the files asynchronously.
+    /// Writes the configuration files, and signals a reload. Does not wait: the server reads the files asynchronously.
     pub(crate) fn apply(
         &self,
         held: &mut MutexGuard<'_, PostgresConfig>,

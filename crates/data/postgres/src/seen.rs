@@ -1,11 +1,11 @@
 //! Which transactions a snapshot sees.
 
-/// A snapshot, with the lower 32 bits of each transaction's number, as the log has them.
+/// An MVCC snapshot, with 32-bit transaction ids as the WAL has them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Seen {
     /// The first transaction that had not ended.
     limit: u32,
-    /// Those below it that were still running.
+    /// The transactions below `limit` that were still running.
     running: Vec<u32>,
 }
 
@@ -21,7 +21,7 @@ impl Seen {
         })
     }
 
-    /// The numbers wrap around: half of all others lie before each.
+    /// Whether a transaction is visible to the snapshot. The comparison allows for transaction id wraparound.
     pub(crate) fn has(&self, transaction: u32) -> bool {
         transaction.wrapping_sub(self.limit) >= 1 << 31 && !self.running.contains(&transaction)
     }

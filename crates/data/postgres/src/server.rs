@@ -16,7 +16,7 @@ use crate::modules::Modules;
 use crate::running::{Launched, RunningPostgres};
 use crate::{locales, logical_slots};
 
-/// The installation, account and guard that all PostgreSQL members of a node share.
+/// The installation, account and supervisor program that all PostgreSQL members of a node share.
 #[derive(Debug, Clone)]
 pub struct PostgresHost {
     /// The programs.
@@ -85,9 +85,8 @@ impl PostgresServer {
         Ok(running)
     }
 
-    /// Starts the server and returns while it may still recover, so that the caller can move the
-    /// lease meanwhile. The configuration is written; processes and files of an earlier run are
-    /// cleared away.
+    /// Starts the server and returns while it may still recover, so that the caller can renew the lease meanwhile. The
+    /// configuration is written; processes and files of an earlier run are cleared away.
     ///
     /// # Errors
     /// [`EngineError::DataUnusable`], [`EngineError::AlreadyServed`], [`EngineError::Parameter`],

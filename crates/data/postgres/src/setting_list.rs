@@ -94,7 +94,7 @@ impl RunningPostgres {
         Ok(met)
     }
 
-    /// Notes which lines of its configuration a server has passed over in a reload. It only logs them.
+    /// Notes which lines of its configuration a server has rejected in a reload. PostgreSQL itself only logs them.
     pub(crate) async fn note_refused(&self, admin: &Client) -> Result<(), EngineError> {
         const QUERY: &str =
             "SELECT lower(name), format('%L: %s', setting, error) FROM pg_file_settings

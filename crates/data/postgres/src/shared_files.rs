@@ -64,7 +64,7 @@ pub fn page_version(page: &[u8]) -> Option<u64> {
     Some(number(page, 0, 4)? << 32 | number(page, 4, 4)?).filter(|lsn| *lsn > 0)
 }
 
-/// Whether the primary's files are of the standby's system, and none of their pages is older than it once was.
+/// Whether the primary's files have the standby's system identifier, and none of their pages is older than it once was.
 ///
 /// Recovery and promotion may write older pages over newer ones. The first checkpoint after either puts that right.
 #[must_use]

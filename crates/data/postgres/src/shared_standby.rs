@@ -1,4 +1,4 @@
-//! A standby that shares its primary's files: how far both are, and a promotion that pauses before the first write.
+//! A standby that shares its primary's files: their WAL positions, and a promotion that pauses before the first write.
 //!
 //! The pause is the server's `recovery_end_command`. It runs when all log is replayed and the new timeline is on record, and
 //! before any session may write.
@@ -137,8 +137,8 @@ impl RunningPostgres {
             .map_err(EngineError::io(DOING))
     }
 
-    /// Removes the log of timelines after its own. A standby that is restarted as a primary may have received some, and its
-    /// own standbys would try to follow them.
+    /// Removes the WAL of timelines later than this server's. A standby that is restarted as a primary may have received some,
+    /// and its own standbys would try to follow them.
     ///
     /// # Errors
     /// [`EngineError::Io`], [`EngineError::Sql`].
@@ -185,7 +185,7 @@ async fn in_time<T>(
     tokio::time::timeout(within, work).await.map_err(late)?
 }
 
-/// Eight hexadecimal digits of a log file's name: its timeline, then two for its segment.
+/// Parses one of the three 8-digit hexadecimal fields of a WAL file name: the timeline, then two for the segment number.
 fn field_of(name: &OsStr, at: usize) -> Option<u32> {
     u32::from_str_radix(name.to_str()?.get(at..at + 8)?, 16).ok()
 }

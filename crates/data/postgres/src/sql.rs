@@ -183,7 +183,7 @@ impl SqlServer for RunningPostgres {
     }
 }
 
-/// `pg_upgrade`, with the server whose data it is for.
+/// A major version upgrade: `pg_upgrade`, and the running server whose data it upgrades.
 pub struct PostgresUpgradeTool {
     /// `pg_upgrade`.
     pub tool: PostgresUpgrade,

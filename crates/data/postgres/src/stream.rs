@@ -1,4 +1,4 @@
-//! A copy of a running server as a stream, so that nothing of it lies on this node's disk.
+//! Streams a base backup of a running server, without staging it on this node's disk.
 //!
 //! `pg_basebackup` then sends the log that the copy needs at the end. A slot keeps that log meanwhile.
 
@@ -24,7 +24,7 @@ pub(crate) async fn hold_log(upstream: &Upstream) -> Result<Client, EngineError>
     open_session(upstream, "keep the log for a copy", SLOT).await
 }
 
-/// A session of the replication role at an upstream, in which `first` has run.
+/// Connects to the upstream server as the replication role, and runs the SQL `first`.
 pub(crate) async fn open_session(
     upstream: &Upstream,
     doing: &str,

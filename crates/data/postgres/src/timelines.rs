@@ -6,7 +6,7 @@ use quorate_engines::{TimelineId, WalPlace, WalPosition};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Ancestry(Vec<(TimelineId, WalPosition)>);
 
-/// A part of a segment's file.
+/// A byte range of a WAL segment file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SegmentPart {
     pub(crate) file: String,
@@ -44,7 +44,7 @@ impl Ancestry {
         Some((self, WalPlace { timeline, position }))
     }
 
-    /// The timeline in whose file a segment lies: a segment within which one was left was copied into the next one's.
+    /// The timeline whose file holds a WAL segment. A segment with a timeline switch was copied into the newer timeline's file.
     fn of_segment(&self, segment: u64, segment_bytes: u64) -> TimelineId {
         let holds = |(_, begins): &&(TimelineId, WalPosition)| begins.0 / segment_bytes <= segment;
         self.0
@@ -65,8 +65,8 @@ impl Ancestry {
         )
     }
 
-    /// The files' parts from `after` to `end`, and up to where they reach: at most so many bytes. Parts on another timeline start
-    /// at the beginning of their segment. None when the history has never been at `after`.
+    /// The WAL files' byte ranges from `after` towards `end`, up to a size limit, and the position that they reach. Ranges on
+    /// another timeline start at the beginning of their segment. None if `after` is not in this timeline history.
     pub(crate) fn parts(
         &self,
         segment_bytes: u64,

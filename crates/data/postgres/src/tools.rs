@@ -1,7 +1,7 @@
 //! The tools that make, copy and rewind a data folder.
 //!
-//! Each runs below a guard that holds the member's lock: it dies with the node, and when its future
-//! is dropped. None of them is given a password.
+//! Each tool runs under a supervisor process (guard) that holds the member's lock: it dies with the node, and when its future is
+//! dropped. None of them is given a password.
 
 use std::ffi::OsString;
 use std::fs;
@@ -33,7 +33,7 @@ const CONTROLDATA_WAIT: Duration = Duration::from_secs(30);
 /// How a rewind came out.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RewindOutcome {
-    /// The folder can follow the source.
+    /// The data folder was rewound, and can replicate from the source.
     Rewound,
     /// No rewind was needed: the folder has not diverged from the source.
     NotNeeded,
@@ -41,7 +41,7 @@ pub enum RewindOutcome {
     Impossible(String),
 }
 
-/// The tools, for one member's folder.
+/// Runs `initdb`, `pg_basebackup` and `pg_rewind` on one member's folder.
 #[derive(Debug, Clone)]
 pub struct PostgresTools {
     host: PostgresHost,
@@ -75,16 +75,15 @@ impl PostgresTools {
     /// Makes an empty database with checksums, in UTF-8; atomically.
     ///
     /// # Errors
-    /// [`EngineError::DataUnusable`] when there is one, [`EngineError::Tool`],
-    /// [`EngineError::NoSpace`].
+    /// [`EngineError::DataUnusable`] when a database already exists, [`EngineError::Tool`], [`EngineError::NoSpace`].
     pub async fn initdb(&self) -> Result<(), EngineError> {
         let copying = self.paths.copying();
         self.initdb_at(&copying, || self.make_way()).await?;
         self.take_over()
     }
 
-    /// Makes an empty database as [`PostgresTools::initdb`] does, straight in the data folder, which is somebody else's
-    /// mount and cannot be renamed. When this fails, what is there is of no use.
+    /// Makes an empty database as [`PostgresTools::initdb`] does, straight in the data folder, which is a mount point and cannot
+    /// be renamed. When this fails, the folder's content is unusable.
     ///
     /// # Errors
     /// [`EngineError::Tool`], [`EngineError::NoSpace`], [`EngineError::Io`].
@@ -105,7 +104,7 @@ impl PostgresTools {
         .await
     }
 
-    /// Runs `initdb` for the first locale that the system has; `make_way` empties the place before each try.
+    /// Runs `initdb` for the first locale that the system has; `make_way` empties the target folder before each try.
     async fn initdb_at(
         &self,
         folder: &Path,

@@ -23,7 +23,7 @@ const CONNECT_WAIT: Duration = Duration::from_secs(10);
 /// Smoke-tests a PostgreSQL installation. Returns the features that it lacks, one sentence each.
 ///
 /// # Errors
-/// When it cannot start, be copied or be followed.
+/// When the server cannot start, be copied, or replicate to its copy.
 pub async fn try_postgres(
     bench: &TrialBench,
     install: &PostgresInstall,

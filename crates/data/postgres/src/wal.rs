@@ -58,7 +58,7 @@ pub(crate) struct Backup {
 pub(crate) struct Survey {
     /// The last record to replay. None unless a transaction ends after the target time.
     ///
-    /// A server that is given the target time itself goes on to just before that transaction's commit. By then a `DROP DATABASE`
+    /// A server that is given the target time itself replays up to just before the first later commit. By then a `DROP DATABASE`
     /// has removed its files.
     pub(crate) last: Option<WalPosition>,
     /// The highest values of limits such as `max_connections` that the source ran with. Replay stops on a server with lower ones.
@@ -74,7 +74,7 @@ pub(crate) struct LastSeen {
     pub(crate) has_others: bool,
 }
 
-/// A log's files.
+/// A reader of the WAL segment files in a folder.
 pub(crate) struct Wal<'a> {
     folder: &'a Path,
     ancestry: Ancestry,
@@ -83,7 +83,7 @@ pub(crate) struct Wal<'a> {
     segment: Option<(u64, Vec<u8>)>,
 }
 
-/// The start of one record.
+/// The leading bytes of one WAL record.
 struct Record {
     at: WalPosition,
     head: Vec<u8>,
@@ -297,11 +297,11 @@ impl Record {
         u32::from_ne_bytes([4, 5, 6, 7].map(|at| self.head[at]))
     }
 
-    /// The start of the main data, of a record that names no pages.
+    /// The start of the main data of a WAL record without block references.
     fn data(&self) -> Option<&[u8]> {
         let mut rest = &self.head[RECORD_HEADER_BYTES..];
         loop {
-            // `XLR_BLOCK_ID_…`: short data, long data, an origin, the transaction at the top.
+            // `XLR_BLOCK_ID_…`: short data, long data, an origin, the top-level transaction id.
             match rest.first()? {
                 255 => return rest.get(2..),
                 254 => return rest.get(5..),

@@ -28,7 +28,7 @@ pub enum Role {
 pub struct Config {
     /// Whether clients must use TLS. Servers always do.
     pub requires_tls: bool,
-    /// Whether each transaction's server is logged.
+    /// Whether the proxy logs which server runs each transaction.
     pub logs_leases: bool,
     /// A silent client is disconnected after this time.
     pub idle_client_timeout: Duration,
@@ -46,7 +46,7 @@ pub struct Config {
     pub server_version: String,
 }
 
-/// The servers of one role.
+/// The servers to which a proxy sends the clients of one role: writer or reader.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Route {
     /// The route's epoch. When it changes, all server connections are closed.
@@ -57,6 +57,6 @@ pub struct Route {
     pub retiring: Vec<SocketAddr>,
     /// Servers that keep only their running transactions, before a planned change.
     pub draining: Vec<SocketAddr>,
-    /// Why no server is to be expected. Clients then get this error at once.
+    /// Why no server will become available. Clients then get this error at once, instead of waiting.
     pub refusal: Option<&'static str>,
 }

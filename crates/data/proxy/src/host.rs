@@ -27,7 +27,7 @@ pub struct Account {
     pub method: PasswordMethod,
 }
 
-/// Secrets, certificates and the servers' nodes.
+/// The proxy's access to credentials, TLS certificates, and the nodes that run the database servers.
 #[async_trait]
 pub trait Host: Send + Sync {
     /// The account as it was last read.

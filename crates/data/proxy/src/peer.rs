@@ -179,7 +179,7 @@ impl Peer {
         Ok(self.buffers.input.split_to(count).freeze())
     }
 
-    /// Waits for a client that has nothing running.
+    /// Waits up to `limit` for input from an idle client.
     pub(crate) async fn idle(&mut self, limit: Duration) -> Result<()> {
         let wait = async {
             self.flush().await?;

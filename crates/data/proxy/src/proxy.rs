@@ -1,4 +1,4 @@
-//! A proxy as its host sees it, whatever its protocol.
+//! The protocol-independent interface of a DB proxy.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub trait Proxy: Send + Sync {
     /// Replaces all connections as they become free.
     fn renew_connections(&self);
 
-    /// Logs in at a server, and out again.
+    /// Checks a server's health by logging in and out.
     async fn probe(&self, server: SocketAddr, user: &str) -> Result<()>;
 
     /// Whether any connection leads to this server.

@@ -34,7 +34,7 @@ struct State {
     was_canceled: bool,
 }
 
-/// A client's entry, until it is dropped.
+/// A client's entry in the registry for cancel requests. Dropping it unregisters the client.
 pub(crate) struct Registration<'a> {
     registry: &'a Registry,
     pub(crate) client: Arc<Client>,

@@ -195,8 +195,8 @@ impl<S: Server> Shared<S> {
         }
     }
 
-    /// Connects a lease. After a transient failure it backs off with the lease held, which bounds the rate of all clients'
-    /// attempts.
+    /// Opens the server connection for a reserved pool slot (lease). After a transient failure it backs off with the slot held,
+    /// which bounds the rate of all clients' attempts.
     async fn fill(&self, lease: &mut Lease<S>, first_refusal: &mut Option<Instant>) -> Result<()> {
         let address = lease.server.address;
         let login = lease.login.clone();

@@ -9,7 +9,7 @@ pub struct TemplateError(pub String);
 pub type Result<T> = std::result::Result<T, TemplateError>;
 
 impl TemplateError {
-    /// Names the line or the part of the template.
+    /// Adds the error's location: a line or a section of the template.
     pub(crate) fn at(self, place: impl std::fmt::Display) -> TemplateError {
         TemplateError(format!("{place}: {self}"))
     }

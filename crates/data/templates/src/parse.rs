@@ -63,7 +63,7 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// The next event that is about a value.
+    /// The YAML parser's next event that concerns a value.
     fn event(&mut self) -> Result<Option<Event<'a>>> {
         for next in &mut self.parser {
             self.line = match &next {

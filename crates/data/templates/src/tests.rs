@@ -1,4 +1,4 @@
-//! Templates from text to steps.
+//! Tests of templates, from parsing to the planned API calls.
 
 use std::collections::BTreeMap;
 
@@ -117,7 +117,7 @@ fn files_from_windows_are_the_same() {
     );
 }
 
-/// The operations, and the settings after them.
+/// Plans all steps from the applied settings to the wanted ones. Returns the API calls, and the resulting settings.
 fn walk(
     own: &ResourceType,
     mut applied: Value,

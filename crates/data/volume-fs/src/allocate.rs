@@ -2,9 +2,9 @@
 //!
 //! Invariants
 //! - Pages at `end` and above were never used, or have been given back; `free` holds the free pages below it, as runs that do not touch.
-//! - A free page reads as zeros: whoever gives one back discards it in the same unit.
+//! - A free page reads as zeros: the operation that frees a page also discards it, atomically.
 //!
-//! Nothing of this is on the volume: what no extent names is free.
+//! The free list is not stored: any page that no extent refers to is free.
 
 use std::collections::BTreeMap;
 

@@ -9,12 +9,12 @@ use crate::load;
 use crate::state::State;
 use crate::unit::zeros;
 
-/// How deep a folder may lie below the root, as a guard against circles.
+/// How deep a folder may lie below the root, as a guard against cycles.
 const DEPTH_MAX: usize = 100_000;
 
 impl FileSystem {
-    /// Compares the mounted file system with what a mount would read, and looks for pages in two places, folders out of reach, and free pages
-    /// that are not zeros. Nothing else can be done meanwhile.
+    /// Compares the mounted file system with what a mount would read, and looks for pages allocated twice, unreachable folders,
+    /// and free pages that are not zeros. Nothing else can be done meanwhile.
     ///
     /// # Errors
     /// The inconsistency found, or a failure to read pages.

@@ -32,7 +32,7 @@ pub enum FsError {
     /// EFBIG.
     #[error("the file would be too large")]
     TooLarge,
-    /// ENXIO: no data or hole from there on.
+    /// ENXIO: no data or hole at or after the seek offset.
     #[error("there is no data or hole after this offset")]
     NothingBehind,
     /// ENOSPC.

@@ -1,7 +1,7 @@
 //! How many pages are preallocated for a growing file.
 //!
-//! Files that grow in turn get one extent for each such run, and a mount holds all extents in memory. So the runs grow with the
-//! volume. Preallocated pages take numbers, but no space on any disk.
+//! Files that grow concurrently get one extent for each preallocated run, and a mount holds all extents in memory. So the runs
+//! grow with the volume. Preallocated pages take page numbers, but no space on any disk.
 
 use crate::state::State;
 
@@ -39,7 +39,7 @@ mod tests {
     const PAGE_BYTES: u64 = 8_192;
     const SIDE_BY_SIDE: u64 = 8;
 
-    /// Grows a file as writes of single pages would, up to the end of its next run. False once it is full.
+    /// Grows a file as writes of single pages would, up to the end of its next preallocated run. False once it is full.
     fn grow(files: &FileSystem, file: Ino) -> bool {
         let size = files.attributes(file).unwrap().size;
         if size == BOUNDARY_BYTES {

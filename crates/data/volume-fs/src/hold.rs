@@ -1,4 +1,4 @@
-//! Writes of which a part has arrived.
+//! Delays consistency points while a `write()` that the kernel split is only partly received.
 //!
 //! One `write()` may arrive in pieces. A piece that begins at a page's beginning and ends inside a page opens a hold on its file: what is
 //! written from then on is no consistency point, until the rest is there, or it is known that none will come.
@@ -8,8 +8,8 @@
 //! a truncation, a sync); [`HOLD_MS_MAX`] have passed. A read, `stat` or `close` by another thread shows nothing: they go on
 //! beside a write.
 //!
-//! Holds may overlap without end. So that syncs go on, a hold opens only while the chain of those that are open is younger than
-//! [`CHAIN_MS_MAX`]; otherwise the write waits until none is open.
+//! Holds (partly received writes) may overlap without end. So that syncs go on, a hold opens only while the chain of those that
+//! are open is younger than [`CHAIN_MS_MAX`]; otherwise the write waits until none is open.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};

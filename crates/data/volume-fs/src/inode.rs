@@ -69,7 +69,7 @@ pub(crate) struct Inode {
     pub(crate) links: u32,
     /// The kernel's lookup count.
     pub(crate) lookups: u64,
-    /// The LSN after the last unit of writes that changed this inode.
+    /// The LSN after the last atomic batch of writes that changed this inode.
     pub(crate) last: Lsn,
     /// Incremented whenever pages are unmapped from the file, so that unlocked reads can detect it.
     pub(crate) pages_lost: u64,

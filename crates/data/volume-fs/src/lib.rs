@@ -6,9 +6,9 @@
 //!  the others    blocks of files, one block a page; or free, and zeros
 //! ```
 //!
-//! - An operation is one unit in the volume's ordered log: its data and the changed bytes of its rows. There is no journal.
-//!   Whatever prefix of the log survives, if it ends at a consistency point it is a consistent file system.
-//! - Derivable state is not written: free pages, link counts, and times by themselves.
+//! - An operation is one atomic batch in the volume's ordered log: its data and the changed bytes of its metadata rows. There is
+//!   no journal. Whatever prefix of the log survives, if it ends at a consistency point it is a consistent file system.
+//! - Derivable state is not written: free pages, link counts, and changes of only the timestamps.
 //! - A free page reads as zeros, so that space preallocated for a file costs a few bytes.
 //!
 //! Must not know replication rules.

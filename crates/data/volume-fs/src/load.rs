@@ -96,7 +96,7 @@ pub(crate) fn load(pages: &dyn Pages) -> Result<Option<State>, FsError> {
     Ok(Some(state))
 }
 
-/// The rows, in no order.
+/// The metadata rows read from the volume, unordered.
 #[derive(Default)]
 struct Found {
     inodes: Vec<(RowId, InodeRow)>,

@@ -1,4 +1,4 @@
-//! Pages for files, and back: the changes of a file's extents, in memory and in rows.
+//! Allocates and frees files' pages: updates their extents, in memory and in the metadata rows.
 
 use quorate_volume::protocol::Lsn;
 

@@ -1,7 +1,8 @@
-//! A reader's own changes over a view that it may not change.
+//! A copy-on-write overlay: a reader's local writes, above a read-only snapshot (view) of the volume.
 //!
-//! A page is the reader's own, or else a page of the first base that maps it, or else zeros. `follower` changes the bases.
-//! After a handover the only base is the volume. Writes then go through to it, and the own pages are those that it still lacks.
+//! A page comes from the reader's local writes, or else from the first base layer that maps it, or else is zeros. `follower`
+//! changes the base layers. After the reader's promotion, the only base is the volume. Writes then go through to it, and the
+//! local pages are those that it still lacks.
 
 use std::io;
 use std::ops::Range;
@@ -21,7 +22,7 @@ use crate::unit::{Unit, zeros};
 /// The number of a promoted reader's local pages that are written back to the volume in one batch.
 const DRAINED_PAGES: usize = 32;
 
-/// Pages of a base, with changes that lie in a local file.
+/// A copy-on-write layer over read-only base pages. Changed pages are stored in a local file.
 pub struct Overlay {
     page_bytes: usize,
     pages_max: u64,
@@ -106,7 +107,7 @@ impl Overlay {
 }
 
 impl Layers {
-    /// The base that has a page, and its number there.
+    /// The index of the base layer that has a page, and the page's number in that layer.
     fn locate(&self, page: PageId) -> Option<(usize, PageId)> {
         let mut bases = self.bases.iter().enumerate();
         bases.find_map(|(index, base)| Some((index, PageId(base.map.get(page.0)?))))

@@ -16,13 +16,13 @@ use quorate_volume::PagesError;
 /// Pages that stay in memory after a write. The end of a log is written and read many times, and is encrypted only once this way.
 const RECENT_PAGES_MAX: usize = 16;
 
-/// The number of a write to an overlay.
+/// The sequence number of a write to a reader's local overlay.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Stamp(u64);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct OwnPage {
-    /// Where in the file it lies, counted in pages; none when it reads as zeros.
+    /// The page's slot in the local file; none if the page reads as zeros.
     pub(crate) place: Option<u64>,
     pub(crate) written: Stamp,
 }

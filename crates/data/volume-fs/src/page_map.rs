@@ -57,7 +57,7 @@ impl PageMap {
         })
     }
 
-    /// Cuts a run into pieces, each with the target of its first page, or with none if it is not mapped.
+    /// Splits a page range at mapping boundaries. Each part comes with its first page's target, or none if it is unmapped.
     pub(crate) fn pieces(&self, run: Run) -> impl Iterator<Item = (Run, Option<u64>)> {
         let mut start = run.start;
         std::iter::from_fn(move || {

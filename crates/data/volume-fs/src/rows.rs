@@ -57,7 +57,7 @@ pub(crate) fn slots_of(payload_bytes: usize) -> usize {
     payload_bytes.div_ceil(PAYLOAD_BYTES)
 }
 
-/// A row as it lies in its slots.
+/// Encodes a metadata row into tagged slots.
 pub(crate) fn frame(tag: Tag, payload: &[u8]) -> Vec<u8> {
     let mut framed = Vec::with_capacity(slots_of(payload.len()) * SLOT_BYTES);
     for (index, part) in payload.chunks(PAYLOAD_BYTES).enumerate() {
@@ -87,7 +87,7 @@ impl Slots {
     }
 }
 
-/// Which slots are free.
+/// Tracks the free slots of the metadata heap.
 #[derive(Debug)]
 pub(crate) struct Rows {
     slots_per_page: usize,

@@ -1,7 +1,7 @@
 //! All metadata in memory, and the small changes that operations are made of. Each change is written to a [`Unit`] too.
 //!
-//! Invariant: what is in memory is what a mount of the volume would read, save times that are written later, and pages that are kept
-//! ready for files that grow.
+//! Invariant: what is in memory is what a mount of the volume would read, save times that are written later, and pages that are
+//! preallocated for files that grow.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -142,7 +142,7 @@ impl State {
         Ok(attributes.ino)
     }
 
-    /// Writes what differs between an inode and its row.
+    /// Writes an inode's changed bytes to its metadata row.
     pub(crate) fn store_inode(&mut self, unit: &mut Unit, ino: u64) {
         let inode = self.inodes.get_mut(&ino).expect("the inode is known");
         let new = inode.attributes.encode();
@@ -194,7 +194,7 @@ impl State {
         Ok(())
     }
 
-    /// Puts an entry that has a row into the folder in memory.
+    /// Adds an already stored directory entry to the in-memory folder.
     pub(crate) fn link_entry(
         &mut self,
         parent: u64,

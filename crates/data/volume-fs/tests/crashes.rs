@@ -20,7 +20,7 @@ use rand_chacha::ChaCha8Rng;
 const OPERATIONS: usize = 250;
 const LIVES: usize = 4;
 const OWNER: Owner = Owner { uid: 0, gid: 0 };
-/// Large files make truncations that free their pages in several units.
+/// Large files make truncations that free their pages in several write batches.
 const SIZE_MAX: u64 = 3_000_000;
 
 struct World {
@@ -28,7 +28,7 @@ struct World {
     pages: Arc<MemoryPages>,
     fs: FileSystem,
     model: Model,
-    /// Held as the kernel would hold what is open.
+    /// The inodes that stay referenced, as the kernel keeps open files referenced.
     open: Vec<Id>,
     /// The model's history: each state, with the number of write batches from which it holds.
     story: Vec<(usize, Model)>,
@@ -60,7 +60,7 @@ impl World {
 
     fn folder(&mut self) -> Id {
         let found = self.any(|node| matches!(node, Node::Folder(_)));
-        // Not one that has lost its name: only the root and named ones.
+        // Skip unlinked inodes: only the root and those with a name qualify.
         found
             .filter(|id| *id == ROOT || self.model.links(*id) > 0)
             .unwrap_or(ROOT)
@@ -333,7 +333,7 @@ impl World {
     /// Returns the pages after a crash, and the expected model.
     fn crash(&mut self) -> (MemoryPages, Model) {
         let points = self.pages.crash_points(self.pages.synced());
-        // Before the first unit there is no file system.
+        // Before the first write batch there is no file system.
         let points: Vec<usize> = points.into_iter().filter(|at| *at > 0).collect();
         let at = *points.choose(&mut self.random).unwrap();
         let mut told = self.story.iter().rev();

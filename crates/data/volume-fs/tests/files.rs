@@ -438,7 +438,7 @@ fn what_is_in_use_is_not_unmounted() {
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
 }
 
-/// Ends the connection as the death of its process would.
+/// Aborts the mount's FUSE connection, as the death of its process would.
 fn abort_connection(mountpoint: &Path) {
     let device = nix::sys::stat::minor(fs::metadata(mountpoint).unwrap().dev());
     let control = Path::new("/sys/fs/fuse/connections");

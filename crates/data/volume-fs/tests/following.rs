@@ -118,7 +118,7 @@ fn versions(files: &FileSystem) -> BTreeMap<String, Vec<u8>> {
         .collect()
 }
 
-/// Makes the same few changes to both. Versions repeat, as they may in a file that was made again.
+/// Makes the same few changes to the writer's and the reader's files. Versions repeat, as they may in a file that was made again.
 fn change_both(pair: &Pair, rng: &mut ChaCha8Rng) {
     for _ in 0..rng.random_range(0..25) {
         let name = ["table", "index", "map", "private"][rng.random_range(0..4)];

@@ -143,7 +143,8 @@ fn holds_without_end_do_not_stop_a_sync() {
                 let data = Bytes::from_static(&[7; 4096]);
                 while !stop.load(std::sync::atomic::Ordering::Relaxed) {
                     fs.write(ino, 0, &data, Some(thread)).unwrap();
-                    // As if the next piece never came: each hold ends by its time or its successor.
+                    // Simulate a next piece that never comes: each partly received write ends by its timeout, or by the next
+                    // write.
                     std::thread::sleep(Duration::from_millis(7 * u64::from(thread)));
                 }
             })

@@ -18,7 +18,7 @@ use mounting::{Place, can_mount};
 use quorate_volume_fs::testing::MemoryPages;
 use rand::Rng;
 
-/// `nobody`: neither will run as root.
+/// `nobody`: neither MySQL nor MariaDB will run as root.
 const USER: u32 = 65_534;
 /// The volume's page size, equal to InnoDB's.
 const PAGE_BYTES: usize = 16_384;
@@ -217,7 +217,7 @@ impl Engine {
 
 impl Drop for Engine {
     fn drop(&mut self) {
-        // It has ended already, unless a test has failed.
+        // The server has exited already, unless a test has failed.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
@@ -245,8 +245,8 @@ fn install(program: Program, place: &Place) {
         .args(&program.options[..1]));
 }
 
-/// Every table is whole. Right after a crash, on any file system, `CHECK TABLE` warns of records of an index that are marked as deleted and not
-/// purged yet: it is asked until there are none.
+/// Asserts that every table is intact. Right after a crash, on any file system, `CHECK TABLE` warns of records of an index that
+/// are marked as deleted and not purged yet: it is repeated until there are none.
 fn check(engine: &Engine) {
     let deadline = Instant::now() + Duration::from_secs(60);
     loop {

@@ -1,4 +1,4 @@
-//! Reads ahead: with a page that is missing comes the chunk of pages around it, in one call.
+//! Read-ahead: a cache miss also fetches the surrounding chunk of pages, in the same RPC.
 //!
 //! An engine that replays its log asks for pages one by one, in no order, and for most of what lies near them sooner or
 //! later. A call costs as much as a few pages in it. Whoever reads at random in a volume that is larger than its memory gains

@@ -1,9 +1,9 @@
 //! The page cache: a writer's pages that segments may not have yet, and as many others as fit.
 //!
 //! Invariants
-//! - A page whose last record stands above VDL stays: no segment may be able to serve it.
+//! - A page whose last record is above the durable LSN (VDL) stays cached: no segment may be able to serve it.
 //! - Other pages are evicted by the CLOCK algorithm. A prefetched page counts as used only once it is requested.
-//! - A page that a segment gave is kept only when no newer one can have come and gone meanwhile.
+//! - A fetched page is cached only if no newer version can have been written and evicted during the fetch.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -102,7 +102,7 @@ impl PageCache {
         }
     }
 
-    /// Evicts pages until the cache fits its capacity, as far as VDL allows.
+    /// Evicts pages until the cache fits its capacity, except those changed above the durable LSN (VDL).
     pub(crate) fn trim(&mut self, vdl: Lsn) {
         let excess = self.pages.len().saturating_sub(self.pages_max);
         let mut polls = POLLS_MAX + 2 * excess;

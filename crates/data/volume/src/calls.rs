@@ -14,7 +14,7 @@ use crate::protocol::{
 pub(crate) const APPEND: &str = "volume/append";
 /// The RPC that fences off writers of lower epochs: takes `SealOf`, and returns `Sealed`.
 pub(crate) const SEAL: &str = "volume/seal";
-/// Whether a segment may have come back on an older disk: `SegmentId` to `bool`. Older releases refuse it.
+/// The RPC that asks whether a segment may have restarted on a rolled-back disk: `SegmentId` to `bool`. Older releases refuse it.
 pub(crate) const IS_UNVERIFIED: &str = "volume/is-unverified";
 /// The RPC that reports a segment's records and state without fencing: takes `SurveyOf`, and returns `Sealed`.
 pub(crate) const SURVEY: &str = "volume/survey";
@@ -22,7 +22,7 @@ pub(crate) const SURVEY: &str = "volume/survey";
 pub(crate) const ADOPT: &str = "volume/adopt";
 /// Reads pages: `ReadFrom` to `PagesRead`.
 pub(crate) const READ: &str = "volume/read";
-/// Gossip: `PullFrom` to `Pulled`.
+/// The gossip RPC by which a segment pulls missing records from a peer: takes `PullFrom`, and returns `Pulled`.
 pub(crate) const PULL: &str = "volume/pull";
 /// The RPC that copies pages to a segment being rebuilt: takes `CopyFrom`, and returns `Copied`.
 pub(crate) const COPY: &str = "volume/copy";
@@ -35,12 +35,12 @@ pub(crate) const LIST_CHANGES: &str = "volume/list-changes";
 pub(crate) const HOLD: &str = "volume/hold";
 /// Reports a segment's status: `SegmentId` to `SegmentStatus`.
 pub(crate) const STATUS: &str = "volume/status";
-/// A group's last record at or below an LSN: `TailAt` to an LSN, if it is still known.
+/// The RPC that finds a protection group's last record at or below an LSN: `TailAt` to an LSN, if it is still known.
 pub(crate) const TAIL: &str = "volume/tail";
-/// Lists when each VDL above an LSN was announced: `TimesAbove` to `TimeMark`s, ascending.
+/// The RPC that lists when each durable LSN (VDL) above an LSN was announced: `TimesAbove` to `TimeMark`s, ascending.
 pub(crate) const TIMES: &str = "volume/times";
 
-/// Records for copies of a group that lie on one node.
+/// A request to append log records to a protection group's copies on one node.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct AppendTo {
     pub(crate) volume: VolumeId,
@@ -109,7 +109,7 @@ pub(crate) struct ListFrom {
 pub struct ListedPages {
     /// Runs of pages: the first one, and how many.
     pub runs: Vec<(PageId, u64)>,
-    /// Where to go on; none at the end.
+    /// The page at which the listing resumes; none at the end.
     pub next: Option<PageId>,
 }
 
@@ -125,7 +125,7 @@ pub(crate) struct PullFrom {
     pub(crate) pull: Pull,
 }
 
-/// A peer's records beyond the requester's SCL.
+/// A peer segment's records after the end of the requester's gapless log (its SCL).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct PulledRecords {
     /// The peer's history of log truncations, if the requester's is older.
@@ -151,7 +151,7 @@ pub(crate) struct CopyFrom {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct CopiedPages {
     pub(crate) pages: Vec<(PageId, Lsn, Bytes)>,
-    /// Where to go on; none at the end.
+    /// The page at which the copy resumes; none at the end.
     pub(crate) next: Option<PageId>,
     /// The LSN up to which the log is applied to these pages.
     pub(crate) base: Lsn,
@@ -160,7 +160,7 @@ pub(crate) struct CopiedPages {
 
 pub(crate) type Copied = Result<CopiedPages, SegmentError>;
 
-/// The data that a hold on an LSN retains.
+/// The data that segments retain while a reader pins an LSN.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Keeps {
     /// Pages as they are at the LSN.
@@ -169,7 +169,7 @@ pub(crate) enum Keeps {
     Records,
 }
 
-/// Page versions at `at` and above are kept for a view, until it is not renewed any more.
+/// A request to retain the page versions at `at` for a read view. It expires unless it is renewed.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct HoldAt {
     pub(crate) volume: VolumeId,
@@ -208,9 +208,9 @@ pub struct SegmentStatus {
     pub page_bytes: u64,
     /// The segment complete LSN: the end of the segment's gapless chain of records.
     pub scl: Lsn,
-    /// The membership that it goes by.
+    /// The membership epoch that the segment knows.
     pub membership: MembershipEpoch,
-    /// The VDL and group tail that the segment last learned.
+    /// The durable LSN (VDL) that the segment last learned, with its group's last record at or below it.
     pub complete: Complete,
     /// The LSN up to which the segment's records are applied to its pages.
     pub coalesced: Lsn,
@@ -218,7 +218,7 @@ pub struct SegmentStatus {
     pub lacks_records: bool,
     /// Bytes of records and pages on disk.
     pub bytes: u64,
-    /// Pages copied from a peer so far, while it is filled.
+    /// Pages copied from a peer so far, while the segment is being rebuilt.
     pub pages_copied: Option<u64>,
     /// The segment's error, if it is unhealthy.
     pub trouble: Option<String>,
@@ -227,7 +227,7 @@ pub struct SegmentStatus {
 /// Why a segment does not do what it was asked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum SegmentError {
-    /// The protocol forbids it.
+    /// The protocol rejects the request, as for a stale epoch.
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// The segment is not on that node.

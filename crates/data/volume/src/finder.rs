@@ -21,7 +21,7 @@ pub(crate) const MORE_ANSWERS: Duration = Duration::from_millis(50);
 pub(crate) struct Finder {
     pub(crate) caller: Arc<Caller>,
     pub(crate) layout: Layout,
-    /// The holder's id, unique within the volume.
+    /// The id of the read view that retains the page versions, unique within the volume.
     pub(crate) view: u64,
 }
 
@@ -63,7 +63,7 @@ impl Finder {
         self.bound(&self.statuses().await)
     }
 
-    /// Computes the bound of [`Finder::reached`] from these statuses.
+    /// Computes the upper bound on acknowledged LSNs ([`Finder::reached`]) from these segment statuses.
     pub(crate) fn bound(&self, statuses: &[(SegmentId, SegmentStatus)]) -> Option<Lsn> {
         let mut bound = Lsn(0);
         for (index, group) in &self.layout.groups {
@@ -146,7 +146,7 @@ impl Finder {
         self.hold_and_keep(at, Keeps::Pages, answering).await;
     }
 
-    /// As `hold`, with a choice of the data to retain.
+    /// As `hold`, which pins an LSN on every node, but with a choice of retaining pages or also records.
     pub(crate) async fn hold_and_keep(
         &self,
         at: Option<Lsn>,

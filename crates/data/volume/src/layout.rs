@@ -23,7 +23,7 @@ pub struct Layout {
     pub page_bytes: u32,
     /// Pages of each of the first protection groups.
     pub pages_per_group: u64,
-    /// The first larger group: see [`GroupSizes`].
+    /// The first protection group that is larger than the initial size: see [`GroupSizes`].
     pub larger_from: Option<GroupIndex>,
     /// The newest format that every node of the region reads.
     pub format: u32,
@@ -40,7 +40,7 @@ pub struct GroupLayout {
     pub places: BTreeMap<u32, Place>,
 }
 
-/// A node that holds a segment, and where it is called.
+/// A node that holds a segment, and its RPC address.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Place {
     /// The node.

@@ -49,7 +49,8 @@ impl Reading {
         Err(PagesError::Unavailable(why))
     }
 
-    /// As `list`, with the runs that may have changed after `since`. Each segment is asked once: the caller can do without.
+    /// As `list`, plus the page ranges that may have changed after `since`. Each segment is asked once: the caller can do without
+    /// this result.
     pub(crate) async fn list_changes(
         &self,
         group: GroupIndex,

@@ -78,7 +78,7 @@ pub enum Content {
     Discard,
 }
 
-/// Whether a unit of writes ends at a consistency point.
+/// Whether an atomic batch of writes ends at a consistency point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Point {
     /// A consistency point: recovery may end here.

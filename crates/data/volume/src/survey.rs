@@ -1,7 +1,7 @@
 //! Determines a volume's durable state from a read quorum (three segments) of each group, when no writer can open it.
 //!
-//! Each acknowledged record is on four copies of six, so any three have it. Their VDL may be stale: nobody has told them anything
-//! since the writer ended. So they tell what they have, as in a recovery, but without a promise.
+//! Each acknowledged record is on four copies of six, so any three have it. Their durable LSN (VDL) may be stale, since the
+//! writer has ended. So they report their records as in a recovery, but without fencing.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ impl Finder {
         Some(find(&told.collect()))
     }
 
-    /// One round of questions: a read quorum of each group, and whoever answers soon after.
+    /// Queries the segments once. Waits for a read quorum of each group, and briefly for further responses.
     async fn ask(&self) -> Option<Answers> {
         let mut asked = JoinSet::new();
         for (index, group) in &self.layout.groups {

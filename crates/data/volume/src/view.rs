@@ -1,7 +1,7 @@
 //! A read-only view of a volume at one LSN, on which readers run.
 //!
-//! Segments keep page versions at the view's LSN while it renews its hold. It needs no writer, and a writer's end does not
-//! touch it: everything at or below a VDL stays for ever.
+//! Segments keep page versions at the view's LSN for as long as the view renews that request. It needs no writer, and a writer's
+//! end does not touch it: everything at or below a durable LSN (VDL) stays for ever.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -27,12 +27,12 @@ use crate::reading::{PAGES_MAX, ReadPoint, Reading};
 
 /// Backoff between attempts to find a read point.
 const TRY_AGAIN: Duration = Duration::from_millis(100);
-/// Time between two renewals of the hold.
+/// Interval at which a view renews the retention of its page versions.
 pub(crate) const RENEW_EVERY: Duration = Duration::from_secs(10);
 /// Maximum attempts to find a read point.
 const TRIES_MAX: usize = 50;
 
-/// A volume at one LSN.
+/// A read-only snapshot of a volume at one LSN.
 pub struct VolumeView {
     reading: Arc<Reading>,
     runtime: Handle,
@@ -83,7 +83,7 @@ impl VolumeView {
     /// know so much to be complete. Without one they may never come to know: then the volume has to be opened first.
     ///
     /// # Errors
-    /// When three segments of each group do not answer and know it within `within`.
+    /// When a read quorum of each group does not report the acknowledged writes as durable within `within`.
     pub async fn open_acknowledged(
         caller: Arc<Caller>,
         layout: Layout,
@@ -193,7 +193,8 @@ impl VolumeView {
         self.tails.keys().copied().collect()
     }
 
-    /// Has segments keep the records above the view, too, so that they can be forked as of it; waits for all that answer.
+    /// Has segments keep the records above the view's LSN uncoalesced, so that the segments can be cloned at that LSN; waits for
+    /// all that answer.
     pub async fn keep_records(&self) {
         let places = self.finder.layout.groups.values();
         let places = places.flat_map(|group| group.places.values().cloned());

@@ -1,4 +1,4 @@
-//! The page's files, as they are in `web/`.
+//! The web console's static files, as they are in `web/`.
 
 macro_rules! files {
     ($($name:literal),* $(,)?) => {
@@ -100,7 +100,7 @@ mod tests {
         }
     }
 
-    /// The page's texts are English sentences inside calls of `t`, which are the keys of the Korean ones.
+    /// The console's texts are English sentences inside calls of `t`, which are the keys of the Korean ones.
     #[test]
     fn each_text_has_a_korean_one() {
         let (_, korean) = find("korean.js").unwrap();

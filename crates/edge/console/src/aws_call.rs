@@ -1,4 +1,4 @@
-//! A call of an AWS API that the page makes through its session.
+//! A call of an AWS API that the web console makes through its session.
 
 use std::collections::BTreeMap;
 
@@ -58,7 +58,7 @@ impl AwsCall {
         }
     }
 
-    /// The call as the front door would hand it to the service, had this key signed it.
+    /// Builds the request that the gateway would pass to the service, had this access key signed it.
     pub(crate) fn signed_by(
         self,
         (access_key, token): KeyName,

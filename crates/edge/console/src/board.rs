@@ -1,6 +1,7 @@
-//! The newest state of everything that the page shows, in parts that change on their own.
+//! The latest state that the web console shows, in keyed parts that update independently.
 //!
-//! A part that waits for a paused node holds no other part up. A slow browser skips states, so nothing queues for it.
+//! A part of the console's state that waits for a paused node holds no other part up. A slow browser skips states, so nothing
+//! queues for it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use tokio::sync::watch;
 
 use quorate_base::UnixMillis;
 
-/// One part's value, and the server-sent event that carries it.
+/// One keyed value of the console's state, and the server-sent event that carries it.
 #[derive(Debug)]
 struct Part {
     value: Value,
@@ -41,7 +42,7 @@ impl Board {
         });
     }
 
-    /// Drops the parts whose keys begin like this, as they are not kept fresh any more.
+    /// Drops the parts of the console's state whose keys have this prefix, as they are no longer refreshed.
     pub fn forget(&self, prefix: &str) {
         self.0
             .send_modify(|parts| parts.retain(|key, _| !key.starts_with(prefix)));
@@ -73,7 +74,7 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    /// The events of all parts that have changed since the last call; none when the board is gone.
+    /// The server-sent events for all console state that has changed since the last call; none once its publisher is gone.
     pub(crate) async fn next(&mut self) -> Option<Bytes> {
         loop {
             self.parts.changed().await.ok()?;

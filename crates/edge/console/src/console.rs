@@ -57,7 +57,7 @@ struct Visit {
 
 /// A console's dependencies and settings.
 pub struct ConsoleConfig {
-    /// The regions.
+    /// The installation whose regions the console shows and acts on.
     pub site: Arc<dyn Site>,
     /// The AWS services that the page calls.
     pub services: Vec<Arc<dyn Service>>,
@@ -83,7 +83,7 @@ struct Shared {
 }
 
 impl Console {
-    /// Starts to keep the history of metrics, until `stop`. Streams end then, too.
+    /// Starts the console's background tasks, which record recent metrics. `stop` ends them, and the browsers' event streams.
     #[must_use]
     pub fn start(config: ConsoleConfig, stop: CancellationToken) -> Console {
         let console = Console(Arc::new(Shared {
@@ -194,7 +194,7 @@ impl Console {
             checked => checked?,
         }
         let Some(call) = path.and_then(|path| path.strip_prefix("api/")) else {
-            // The files hold nothing of a region, so they need no session.
+            // Static assets contain no region data, so they need no session.
             let file = assets::find(path.unwrap_or("index.html"));
             let (content_type, text) = file.ok_or(Refusal::NotFound)?;
             return Ok(answer(
@@ -295,7 +295,7 @@ impl Console {
         ))
     }
 
-    /// Server-sent events of the board, for as long as the session holds.
+    /// Streams the console's state to a browser as server-sent events, while its session is valid.
     async fn watch(&self, visit: Visit) -> Result<Response<PageBody>, Refusal> {
         self.permit(&visit, VIEW, Effect::Read, "").await?;
         if self.0.board.readers() >= WATCHERS_MAX {

@@ -71,7 +71,7 @@ impl RecentMetrics {
     }
 }
 
-/// The name, the labels and the value on one line.
+/// Parses one line of Prometheus's text format into metric name, labels and value.
 fn sample(line: &str) -> Option<(&str, &str, f64)> {
     let (series, value) = line.rsplit_once(' ')?;
     let (name, labels) = series.split_once('{').unwrap_or((series, ""));

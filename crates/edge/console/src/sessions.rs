@@ -16,7 +16,7 @@ const SESSION_LIFE: Duration = Duration::from_secs(12 * 3_600);
 /// Maximum tickets, and maximum sessions. Beyond it the oldest is evicted.
 const GRANTS_MAX: usize = 256;
 
-/// Tokens, each with its end and the access key that it stands for.
+/// Token digests, each with its expiration time and its access key.
 #[derive(Default)]
 struct Grants<K>(BTreeMap<[u8; 32], (Instant, K)>);
 
@@ -50,7 +50,7 @@ impl<K: Clone> Sessions<K> {
         self.tickets.grant(access_key, now + TICKET_LIFE)
     }
 
-    /// Takes a ticket, and gives the token of a session.
+    /// Redeems a one-time ticket for a session token.
     pub(crate) fn open(&mut self, ticket: &str, now: Instant) -> Result<String, Refusal> {
         match self.tickets.0.remove(&digest(ticket)) {
             Some((until, key)) if now < until => Ok(self.sessions.grant(key, now + SESSION_LIFE)),

@@ -8,13 +8,14 @@ use crate::board::Board;
 
 /// The regions behind one gateway. Errors are sentences for the user.
 pub trait Site: Send + Sync {
-    /// Keeps the board's parts fresh for as long as it is polled. It is polled only while a browser watches.
+    /// Keeps `board`, the state that the console shows, up to date. The future is polled only while a browser watches.
     fn watch<'a>(&'a self, board: &'a Board) -> Boxed<'a, ()>;
 
-    /// Does something that AWS's APIs have no call for. Work that continues in the background reports to the board.
+    /// Runs an operator's action, such as a fault or a drill. Background work publishes its progress to the console's state,
+    /// `board`.
     fn act<'a>(&'a self, action: Action, board: &'a Board) -> Boxed<'a, Result<(), String>>;
 
-    /// The ends of the logs of a node or a resource.
+    /// The last lines of each log of a node or a resource.
     fn logs<'a>(&'a self, of: &'a str) -> Boxed<'a, Result<Vec<LogTail>, String>>;
 
     /// The rows of `quorate backups` for the resources of this name. AWS's APIs tell neither gaps nor trial restores.
@@ -32,27 +33,27 @@ pub trait Site: Send + Sync {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(tag = "on", rename_all = "lowercase", deny_unknown_fields)]
 pub enum Action {
-    /// All nodes of a zone.
+    /// Acts on all nodes of a zone.
     Zone {
         /// The target zone.
         zone: ZoneName,
         /// The operation on the zone's nodes.
         verb: Verb,
     },
-    /// One node.
+    /// Acts on one node.
     Node {
         /// The target node.
         node: NodeId,
         /// The operation on the node.
         verb: Verb,
     },
-    /// Both directions between two regions.
+    /// Cuts, delays or restores the link between two regions, in both directions.
     Link {
-        /// The regions.
+        /// The two linked regions.
         ends: [RegionName; 2],
         /// Whether the link between the regions is cut.
         cut: bool,
-        /// How long each call and each answer takes.
+        /// The latency added to each request and each response.
         delay_ms: u64,
     },
     /// A drill of `quorate drill`.

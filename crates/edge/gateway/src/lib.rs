@@ -1,8 +1,7 @@
-//! The stateless edge: API front door, endpoint relays, and their names.
+//! The stateless edge: the API listener, the TCP relays of database endpoints, and their DNS names.
 //!
-//! Owns how requests come in, whose they are, and how database connections reach whoever serves.
-//! Must not know a service's rules: requests go through the one `Service` trait, connections
-//! follow the catalog's endpoint table.
+//! Owns accepting and authenticating requests, and routing database connections to the serving engine. Must not know a service's
+//! rules: requests go through the one `Service` trait, connections follow the catalog's endpoint table.
 
 pub mod forward;
 pub mod front_door;

@@ -19,7 +19,7 @@ pub fn generate() -> Credentials {
     }
 }
 
-/// The variables that choose a key beforehand: its id, and its secret.
+/// The environment variables that preset the first access key: its id, and its secret.
 pub const KEY_VARIABLES: [&str; 2] = ["QUORATE_ACCESS_KEY_ID", "QUORATE_SECRET_ACCESS_KEY"];
 
 /// The preset access key from this file, or else from the environment.
@@ -57,7 +57,7 @@ pub fn chosen(file: Option<&Path>) -> anyhow::Result<Option<Credentials>> {
     }))
 }
 
-/// Stores a key in a catalog, or gives the one that is there this secret.
+/// Stores an access key in a catalog, or updates its secret if it exists.
 pub async fn store(
     catalog: &Catalog,
     credentials: &Credentials,

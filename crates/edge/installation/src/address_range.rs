@@ -1,4 +1,4 @@
-//! Addresses, as a configuration names them.
+//! IP addresses and CIDR ranges in the configuration file.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};

@@ -24,7 +24,7 @@ const ENDPOINT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 const ENDPOINT_PORTS: (u16, u16) = (15_432, 16_431);
 /// The endpoint port range of a container. It is small, because Docker starts a process for each published port.
 const PUBLISHED_PORTS: (u16, u16) = (15_432, 15_463);
-/// The default loopback addresses for endpoints that need their own. Nodes use those from 127.0.1.0 on.
+/// The default loopback addresses for endpoints that cannot share the common address. Nodes use those from 127.0.1.0 on.
 const OWN_ADDRESSES: AddressRange = AddressRange::loopback([127, 77, 0, 0], 24);
 const OWN_ADDRESSES_MAX: usize = 1_024;
 
@@ -68,10 +68,10 @@ pub struct Config {
     /// Whether policies are enforced, only logged, or off. They are enforced by default, except in test mode.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub policies: Option<quorate_iam::Enforcement>,
-    /// Whether Quorate answers IAM's calls also where `forward` has an endpoint for them.
+    /// Whether Quorate serves the IAM API itself, even if `forward` has an upstream endpoint for it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub own_iam: bool,
-    /// Whether stacks skip the resources of other services that cannot be created.
+    /// Whether CloudFormation stacks skip other services' resources that cannot be created.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub skip_other_types: bool,
     /// A Python that has AWS's `aws-sam-translator`.
@@ -106,7 +106,7 @@ pub struct Config {
     pub(crate) margin_ms: u64,
     /// How long a standby may not answer before the primary goes on alone.
     pub(crate) standby_loss_ms: u64,
-    /// How long a standby's zone may stay away before another zone gets the standby.
+    /// How long a standby's zone may be down before the standby is rebuilt in another zone.
     pub standby_replace_after_ms: u64,
     /// The hour at which the default backup window begins. The default maintenance window begins an hour later on Sunday.
     pub window_hour_utc: WindowHour,
@@ -126,11 +126,11 @@ pub struct Config {
     pub dynamodb_split_heat_reads: u64,
     /// Write units a second from which a DynamoDB partition is split. The used fractions of the read and write limits add up.
     pub dynamodb_split_heat_writes: u64,
-    /// How long a node may stay away before its replicas of DynamoDB partitions go elsewhere.
+    /// How long a node may be down before its replicas of DynamoDB partitions are rebuilt on other nodes.
     pub dynamodb_replace_after_ms: u64,
     /// The replicas that serve DynamoDB's eventual reads.
     pub(crate) dynamodb_eventual_reads: DynamoDbReads,
-    /// How long DynamoDB's followers and global indexes are kept behind, for those who want to see stale reads.
+    /// Artificial lag of DynamoDB's followers and GSIs, to test an application against stale reads.
     pub dynamodb_eventual_delay_ms: u64,
     /// How long DynamoDB's streams keep their records.
     pub dynamodb_stream_retention_ms: u64,
@@ -140,11 +140,11 @@ pub struct Config {
     pub scrub_every_ms: u64,
     /// Where this host's root key comes from. Without one, a node's data key lies readable in its folder.
     pub root_key: Option<KeySource>,
-    /// The root key that `root_key` replaces, for one start.
+    /// The previous root key, needed for one start to rotate to `root_key`.
     pub former_root_key: Option<KeySource>,
-    /// How long a node may stay away before its members of caches go elsewhere.
+    /// How long a node may be down before the cache nodes that it runs are rebuilt elsewhere.
     pub cache_replace_after_ms: u64,
-    /// How long a node may stay away before its segments of Aurora's volumes, and its readers, go elsewhere.
+    /// How long a node may be down before its segments of Aurora's volumes, and its readers, are rebuilt on other nodes.
     pub aurora_replace_after_ms: u64,
     /// How long the log of an Aurora volume may wait before it goes to the archive, for PITR; 0: it is not archived, and no
     /// automated snapshots are taken.
@@ -157,12 +157,12 @@ pub struct Config {
     pub storage_growth_after_ms: u64,
     /// Minimum time from a change of a DB instance's storage to the next automatic one.
     pub storage_growth_apart_ms: u64,
-    /// Bytes by which an Aurora volume grows: its protection groups. Volumes that exist keep theirs.
+    /// The size of a protection group, the unit by which an Aurora volume grows. Existing volumes keep their setting.
     pub aurora_group_bytes: u64,
     /// The page cache size of an Aurora instance's mount, besides the kernel's cache. A writer caches recently used pages, and a
     /// reader prefetched ones.
     pub aurora_cache_bytes: usize,
-    /// The overlay size at which an Aurora reader starts over on a newer view of the volume.
+    /// The size of an Aurora reader's locally written pages (its overlay) at which it moves to a newer view of the volume.
     pub aurora_overlay_bytes: u64,
     /// How long idle sessions may stay on the replaced engine of an Aurora MySQL reader.
     pub aurora_drain_ms: u64,
@@ -296,7 +296,7 @@ impl Config {
         Ok(config)
     }
 
-    /// Checks the settings. The command line's changes need that again.
+    /// Validates the settings. Call it again after applying command-line overrides.
     pub fn validate(&self) -> anyhow::Result<()> {
         self.forward
             .iter()
@@ -410,7 +410,7 @@ impl Config {
         Ok(())
     }
 
-    /// The times of nodes' leases.
+    /// The duration and safety margin of nodes' leases.
     pub fn lease(&self) -> LeaseConfig {
         LeaseConfig {
             lease_ms: self.lease_ms,
@@ -418,7 +418,7 @@ impl Config {
         }
     }
 
-    /// The replicas that serve eventual reads. Where replicas are kept behind, what was just written is read like everything else.
+    /// The replicas that serve eventual reads. With artificial replica lag, recently written items are not routed to the leader.
     pub fn eventual_reads(&self) -> EventualReads {
         match self.dynamodb_eventual_reads {
             DynamoDbReads::Leader => EventualReads::Leader,

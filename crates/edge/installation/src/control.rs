@@ -50,7 +50,7 @@ pub struct ZoneRow {
     pub pid: Option<i32>,
     /// Its engines' processes.
     pub engines: Vec<EngineProcess>,
-    /// The processes that serve the files of clusters' engines.
+    /// The PIDs of the FUSE processes that serve Aurora volumes on this node.
     pub mounts: Vec<i32>,
 }
 
@@ -58,13 +58,13 @@ pub struct ZoneRow {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ZoneAnswer {
-    /// Done; the nodes of the zone, or of all.
+    /// The action succeeded. Lists the nodes of the affected zone, or of all zones.
     Done(Vec<ZoneRow>),
-    /// Not done; why.
+    /// The action failed, with this error message.
     Failed(String),
 }
 
-/// Has the running `up` of a data folder do something.
+/// Sends a command over the control socket of the `quorate up` that runs on a data folder.
 pub async fn ask_control(layout: &Layout, action: &ZoneAction) -> anyhow::Result<Vec<ZoneRow>> {
     let mut stream = UnixStream::connect(layout.socket())
         .await

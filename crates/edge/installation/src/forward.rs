@@ -15,7 +15,7 @@ use crate::config::Config;
 
 const OWN_SERVICES: [&str; 5] = ["dynamodb", "elasticache", "fis", "rds", "rds-data"];
 
-/// One endpoint.
+/// An upstream endpoint to which AWS calls are forwarded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Forward {
@@ -62,7 +62,7 @@ impl Config {
         );
     }
 
-    /// Reads the keys of all endpoints.
+    /// Builds the forwarder, reading the credentials of each upstream endpoint.
     pub fn forwarder(&self) -> anyhow::Result<Forwarder> {
         let upstream = |(service, to): (&String, &Forward)| {
             let key = to.key(&self.account_id)?;

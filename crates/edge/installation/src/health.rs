@@ -38,7 +38,7 @@ pub async fn call_unsigned(
     answer.with_context(|| format!("{server} does not answer"))
 }
 
-/// Fails unless a gateway is ready there.
+/// Fails unless the gateway at `api` reports that it is ready.
 pub async fn check_health(api: SocketAddr) -> anyhow::Result<()> {
     let answer = call_unsigned(api, Method::GET, "/health", HEALTH_TIMEOUT).await?;
     anyhow::ensure!(

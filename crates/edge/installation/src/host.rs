@@ -83,7 +83,7 @@ fn check_own(address: SocketAddr) -> anyhow::Result<()> {
     })
 }
 
-/// Issues a region's invitations.
+/// Issues invitations: the credentials and configuration with which hosts join a region.
 pub struct Inviter<'a> {
     /// The region's certificate authority.
     pub ca: &'a CertificateAuthority,
@@ -168,7 +168,7 @@ impl Invitation {
         })
     }
 
-    /// Reads a line or a token.
+    /// Parses an invitation, from its one-line encoding or from a join token.
     pub fn parse(text: &str) -> anyhow::Result<Invitation> {
         if let Ok(token) = Identity::from_token(text) {
             return Invitation::of_token(token).context("this token is not for a whole host: use it with `quorate node` or `quorate gateway`");
@@ -201,7 +201,7 @@ impl Invitation {
         Ok(is_newer)
     }
 
-    /// Sets this host up.
+    /// Sets this host up with the invitation's identities and configuration.
     pub fn accept(&self, layout: &Layout) -> anyhow::Result<()> {
         let PeerRole::Node(id) = &self.node.role else {
             bail!("the invitation names no node")

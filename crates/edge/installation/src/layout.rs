@@ -48,10 +48,10 @@ pub struct Credentials {
     pub secret_access_key: String,
 }
 
-/// Where the running `quorate up` or `quorate gateway` is reached.
+/// The record of a running `quorate up` or `quorate gateway`: its PID and addresses, for other commands to find it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Running {
-    /// Its process.
+    /// The PID of the `quorate up` or `quorate gateway` process.
     pub pid: u32,
     /// Where its API listens.
     pub api: SocketAddr,
@@ -69,7 +69,7 @@ pub struct Running {
     /// Whether the API listens, but its regions take no calls yet.
     #[serde(default)]
     pub is_starting: bool,
-    /// How it offers TLS.
+    /// The TLS settings of its API listener.
     #[serde(default)]
     pub tls: crate::tls::TlsOffer,
 }
@@ -161,7 +161,7 @@ impl Layout {
         self.root.join("regions").join(region.as_str())
     }
 
-    /// The nodes that a region was laid out with.
+    /// The file that lists the nodes that a region was created with.
     pub fn region_map(&self, region: &RegionName) -> PathBuf {
         self.region(region).join("region.json")
     }
@@ -285,7 +285,7 @@ impl Layout {
         serde_json::from_str(&text).ok()
     }
 
-    /// Notes where this process is reached.
+    /// Records this process's PID and addresses in the data folder, so that other commands can reach it.
     pub fn save_running(&self, running: &Running) -> anyhow::Result<()> {
         let path = self.root.join("up.json");
         write_secret(&path, &serde_json::to_vec(running)?)

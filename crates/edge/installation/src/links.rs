@@ -14,7 +14,7 @@ use crate::region_setup::{load_ca, load_map};
 /// The longest delay that a link can be given.
 pub const DELAY_MS_MAX: u64 = 60_000;
 
-/// Each region with each other one, in both directions.
+/// All ordered pairs of distinct regions.
 pub fn pairs(regions: &[GatewayRegion]) -> impl Iterator<Item = (&GatewayRegion, &GatewayRegion)> {
     let all = regions
         .iter()
@@ -65,7 +65,7 @@ pub async fn link(from: &GatewayRegion, identity: &Identity) -> anyhow::Result<(
     .await?)
 }
 
-/// Changes the link from one region to another. It holds on every node that runs when this returns.
+/// Changes the link from one region to another. The change is in effect on every live node when this returns.
 pub async fn change(
     from: &GatewayRegion,
     to: &RegionName,

@@ -47,7 +47,7 @@ pub fn family(root: i32) -> Vec<i32> {
     found
 }
 
-/// Sends a signal to a process and all below it, again until nobody new appears.
+/// Signals a process and all its descendants, and repeats until no new descendant appears.
 pub fn signal_family(root: i32, signal: Signal) {
     let mut told = std::collections::BTreeSet::new();
     loop {
@@ -129,7 +129,7 @@ fn data_of(args: &[&str]) -> Option<PathBuf> {
     is_server.then(|| Path::new(config).with_file_name("data"))
 }
 
-/// The processes below a node that serve volumes as files.
+/// The PIDs of a node's FUSE processes, which serve Aurora volumes.
 pub fn mounts_below(node: i32) -> Vec<i32> {
     let serves = |pid: &i32| {
         let line = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
@@ -169,7 +169,7 @@ pub fn discard_family(node: i32) -> bool {
     kill_family(node)
 }
 
-/// Whether a process runs: there, and not a zombie.
+/// Whether a process exists and is not a zombie.
 pub fn runs(pid: i32) -> bool {
     state_of(pid).is_some_and(|state| state != 'Z')
 }

@@ -1,4 +1,4 @@
-//! A region as this host reaches it: its catalog and its nodes.
+//! This host's clients for a region's catalog and nodes.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,26 +14,26 @@ use quorate_region::{Identity, RegionMap};
 
 use crate::layout::Layout;
 
-/// One region as a gateway reaches it.
+/// A gateway's identity and clients for one region.
 #[derive(Clone)]
 pub struct GatewayRegion {
     /// This host's identity in the region.
     pub identity: Identity,
-    /// Its catalog.
+    /// The client for the region's catalog.
     pub remote: Arc<Remote>,
     /// The RPC client for its nodes.
     pub caller: Arc<Caller>,
 }
 
 impl GatewayRegion {
-    /// Starts to follow the catalog of a region that this host is a part of: as its gateway, or else as its node.
+    /// Starts watching a region's catalog, with the identity of this host's gateway, or else of its node.
     pub fn follow(layout: &Layout, region: &RegionName) -> anyhow::Result<GatewayRegion> {
         let path = layout.own_identity(region)?;
         let folder = path.parent().expect("an identity lies in a folder");
         GatewayRegion::follow_as(Identity::load(&path)?, folder)
     }
 
-    /// As `follow`, with this identity and the directory that is kept in `folder`.
+    /// As `follow`, with this identity and the directory of nodes that is cached in `folder`.
     pub fn follow_as(identity: Identity, folder: &Path) -> anyhow::Result<GatewayRegion> {
         let caller = Arc::new(Caller::new(&identity)?);
         keep_directory(&caller, folder)?;
@@ -45,7 +45,7 @@ impl GatewayRegion {
         })
     }
 
-    /// Follows every region of a data folder.
+    /// Starts watching the catalog of every region in a data folder.
     pub fn follow_all(layout: &Layout) -> anyhow::Result<Vec<GatewayRegion>> {
         let follow = |region| GatewayRegion::follow(layout, &region);
         layout.regions().into_iter().map(follow).collect()

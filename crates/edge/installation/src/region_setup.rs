@@ -59,7 +59,7 @@ pub fn local_node(ordinal: u8, id: &NodeId) -> anyhow::Result<NodeInfo> {
     })
 }
 
-/// Makes a region's folder: map, CA, gateway identity. The map is written last: it says that the rest is there.
+/// Creates a region's folder: its map of nodes, CA and gateway identity. The map is written last, to mark the folder as complete.
 pub fn create_region(layout: &Layout, map: &RegionMap) -> anyhow::Result<()> {
     ensure!(
         map.voters().count() == 3,
@@ -81,7 +81,7 @@ pub fn save_map(layout: &Layout, map: &RegionMap) -> anyhow::Result<()> {
         .with_context(|| format!("cannot write {}", path.display()))
 }
 
-/// Reads the layout of a region that is there.
+/// Reads an existing region's map of nodes.
 pub fn load_map(layout: &Layout, region: &RegionName) -> anyhow::Result<RegionMap> {
     let path = layout.region_map(region);
     let text = std::fs::read_to_string(&path)
@@ -101,7 +101,7 @@ pub fn load_ca(layout: &Layout, region: &RegionName) -> anyhow::Result<Certifica
     serde_json::from_slice(&text).with_context(|| format!("{} is damaged", path.display()))
 }
 
-/// The first access key: the one that is there, or a new one.
+/// Reads the installation's first access key, or generates it if it is missing.
 pub fn ensure_credentials(layout: &Layout) -> anyhow::Result<Credentials> {
     if let Ok(credentials) = layout.credentials() {
         return Ok(credentials);

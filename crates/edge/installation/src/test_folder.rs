@@ -1,6 +1,6 @@
 //! The data folder of test mode.
 //!
-//! Invariant: nothing is removed from a folder that lacks the mark of that mode.
+//! Invariant: nothing is removed from a folder that lacks the test mode marker file.
 
 use std::fs::{self, File};
 use std::io;
@@ -15,7 +15,7 @@ use crate::layout::Layout;
 use crate::region_setup::make_open_folder;
 
 const MARK: &str = "for-tests";
-/// Temporary regions of one user at a time.
+/// Maximum concurrent temporary regions for one user.
 const TEMPORARY_MAX: u32 = 256;
 
 /// The possible temporary data folders. Their names are known beforehand, so that commands find them, and the next start clears

@@ -1,8 +1,11 @@
-//! A node's part in the catalog's backup: every node checks the history, and the leader writes copies.
+//! Backs up the catalog to the archive. Every node checks that the archive belongs to this region's history; only the leader
+//! writes backups.
 //!
 //! Invariants
-//! - The catalog notes a copy's number and token before the copy is stored. So any other newest copy is another region's.
-//! - A node removes nothing from the archive, and continues no table's log, before it has checked that.
+//! - The catalog records a backup's number and random token before the backup is stored. So a newest backup that does not match
+//!   is another region's.
+//! - A node deletes nothing from the archive, and archives no table's log, until it has verified that the newest catalog backup
+//!   is this region's.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -36,11 +39,11 @@ const FAILING_MAX: Duration = Duration::from_secs(10);
 /// The number of catalog backups kept. A restore falls back on an older one if the newest is damaged.
 const COPIES_KEPT: usize = 5;
 
-/// Time between two checks that the archive still has the history, where no copy is due.
+/// Interval between checks that the archive still has this region's catalog backups, while no new backup is due.
 const RECHECK_EVERY: Duration = Duration::from_secs(15);
 /// Time between two audits of the backups while no node starts and no archive changes.
 const AUDIT_EVERY: Duration = Duration::from_secs(600);
-/// A node's session has this key while its archive lacks the region's history.
+/// The key under which a node reports, in its session, that its archive lacks the region's catalog backups.
 const LACKS_HISTORY: &str = "archive/lacks-history";
 
 /// Keeps a region's catalog backed up.
@@ -74,9 +77,9 @@ struct State {
 struct Writers {
     term: u64,
     history: u32,
-    /// The nodes' records, which each start rewrites.
+    /// The revisions of the nodes' catalog records, which change whenever a node restarts.
     starts: Vec<Revision>,
-    /// The live nodes that do not report another archive.
+    /// The live nodes that do not report the region's catalog backups as missing from their archive.
     with_history: Vec<NodeId>,
 }
 
@@ -212,7 +215,7 @@ impl CatalogArchiver {
             .is_some_and(|voter| voter.sessions().is_ok())
     }
 
-    /// The history in this node's view.
+    /// The catalog's backup history record, from this node's local view. The initial history if there is no record.
     fn seen(&self) -> Result<ArchiveHistory, CatalogError> {
         let stored = self.catalog.view().read(ArchiveHistory::ID)?;
         Ok(stored.map_or_else(|| self.first.clone(), |stored| stored.record))
@@ -261,7 +264,7 @@ impl CatalogArchiver {
         state.checked_at = Some(Instant::now());
         state.has_lost_copies |= copies.len() < state.listed.min(COPIES_KEPT - 1);
         state.listed = copies.len();
-        // The newest copy that was noted may not be stored yet, but the one before it is.
+        // The newest catalog backup on record may not be uploaded yet, but the previous one must be in the archive.
         let previous = seen
             .before_last_copy()
             .map(|before| name_of(&self.region, &before))
@@ -269,8 +272,8 @@ impl CatalogArchiver {
         state.lacks_history = copies.last() < previous.as_ref();
         if state.lacks_history {
             state.confirmed = None;
-            // Start over only if all nodes lack the history: one host with an unmounted archive must not invalidate the region's
-            // backups.
+            // Begin new backups only if every node finds the old ones missing: one host with an unmounted archive must not
+            // invalidate the region's backups.
             ensure!(
                 self.writers()
                     .is_some_and(|writers| writers.with_history.is_empty()),
@@ -376,7 +379,8 @@ pub async fn flush(region: &GatewayRegion) {
     }
 }
 
-/// Lets the controllers of a restored region begin once all its nodes have said what they offer. Returns when none is awaited.
+/// Waits until all nodes of a restored region have registered in the catalog, then unblocks the controllers. Returns at once if
+/// no node is awaited.
 pub async fn await_nodes(catalog: Catalog) {
     let has_started = |node: &str| {
         let keys = [
@@ -426,7 +430,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_history_is_not_confirmed_while_its_newest_copy_is_another_regions() {
-        // The archive has copy 9, with the token 99.
+        // The archive holds catalog backup number 9, whose random token is 99.
         for (noted, token, is_own) in [(9, 99, true), (10, 1, true), (9, 1, false), (8, 99, false)]
         {
             let (_folder, archive) = archive_with(RELEASED).await;

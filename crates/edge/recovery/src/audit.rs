@@ -16,7 +16,7 @@ use crate::objects::probe;
 use crate::services::{Listed, SERVICES, listed};
 
 const DAY_MS: u64 = 86_400_000;
-/// How long the operator is warned of a loss, and how long its record waits for its objects.
+/// How long a missing backup causes a warning, and how long its record is kept in case its objects return.
 const WARN_MS: u64 = DAY_MS;
 const KEEP_MS: u64 = 35 * DAY_MS;
 

@@ -1,4 +1,4 @@
-//! One copy of a catalog in the archive.
+//! One backup of a catalog in the archive.
 //!
 //! ```text
 //! catalog/REGION/HISTORY/000000000042     "QCAT" [format 1] [postcard of CatalogCopy]
@@ -34,7 +34,7 @@ pub struct CatalogCopy {
     /// When the copy was made.
     pub written_at: UnixMillis,
     pub(crate) token: u64,
-    /// The records of backups, compressed.
+    /// The catalog records that describe the resources' backups, compressed but not encrypted.
     backups: Vec<u8>,
     /// All records, compressed and encrypted. Empty while the region has no key.
     encrypted: Vec<u8>,
@@ -103,7 +103,7 @@ impl CatalogCopy {
         Ok(Some(postcard::from_bytes(body)?))
     }
 
-    /// The newest intact copy of each history in an archive. An archive without any is an error.
+    /// The newest intact catalog backup of each history (timeline) in an archive. An archive without any is an error.
     pub async fn newest(archive: &Archive) -> anyhow::Result<Vec<CatalogCopy>> {
         let names = archive.list(Some(&ROOT.parse()?)).await?;
         ensure!(
@@ -154,8 +154,8 @@ impl CatalogCopy {
     }
 }
 
-/// The `named` histories, or else each region's last one. Histories that ran side by side are not chosen between: one of them may be
-/// a rehearsal.
+/// Chooses the catalog histories (timelines) to restore: the `named` ones, or else each region's latest. Histories that ran side
+/// by side are not chosen between: one of them may be a rehearsal.
 pub(crate) fn choose_histories(
     mut copies: Vec<CatalogCopy>,
     named: &[String],

@@ -1,8 +1,8 @@
 //! Which objects of the archive are encrypted, and with which key.
 //!
 //! Invariants
-//! - The key is derived from the operator's. A region without that one encrypts nothing: nobody could decrypt it after a
-//!   disaster.
+//! - The objects' key is derived from the operator's archive key. A region without an archive key encrypts nothing: nobody could
+//!   decrypt it after a disaster.
 //! - Nothing is encrypted before every node can read encrypted objects.
 
 use std::collections::BTreeSet;

@@ -32,7 +32,7 @@ pub(crate) fn directory_in(folder: &Path) -> std::io::Result<KnownDirectory> {
     Ok(known)
 }
 
-/// Writes an identity that the directory accepts, and the directory beside it.
+/// Writes a new identity that the region's directory of nodes accepts, and a copy of that directory beside it.
 pub(crate) fn issue(
     ca: &CertificateAuthority,
     map: &RegionMap,

@@ -1,4 +1,4 @@
-//! Which history a catalog belongs to. A region that goes on from an earlier state begins another one.
+//! A catalog's history, comparable to a PostgreSQL timeline. A region that resumes from an earlier state starts a new one.
 
 use std::collections::BTreeSet;
 
@@ -67,7 +67,7 @@ impl ArchiveHistory {
             .try_for_each(|service| service.fork(catalog, now))
     }
 
-    /// The history as of the copy before its newest, if it has one.
+    /// This history record as it was at the previous catalog backup, if there was one.
     pub(crate) fn before_last_copy(&self) -> Option<ArchiveHistory> {
         (self.copy > 1).then(|| ArchiveHistory {
             copy: self.copy - 1,
@@ -81,7 +81,7 @@ impl ArchiveHistory {
     }
 }
 
-/// Lets a region remove the objects of the histories that it came from, as its backups expire.
+/// Makes a restored region the owner of the archive objects that it inherited, so that it deletes them as its backups expire.
 pub async fn adopt(catalog: &Catalog) -> Result<(), CatalogError> {
     let own_all = |history: &mut ArchiveHistory| {
         history.owns = &history.owns | &history.inherited;

@@ -27,7 +27,7 @@ const KEY_FILE_BYTES_MAX: u64 = 4_096;
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct ArchiveEncryption {
     pub(crate) key: Key,
-    /// An encrypted [`Office`], in hexadecimal digits.
+    /// The region's CA and first access key (an [`Office`]), encrypted and hex-encoded.
     office: String,
     /// The keys before this one. Objects may still be encrypted with them.
     #[serde(default)]
@@ -97,7 +97,7 @@ pub fn read_key(path: &Path) -> anyhow::Result<Key> {
     read().with_context(|| format!("cannot read the archive's key from {}", path.display()))
 }
 
-/// Has a region encrypt its catalog's copies with the data folder's key, which is made if it is missing.
+/// Has a region encrypt its catalog backups with the data folder's archive key, which is made if it is missing.
 pub async fn protect(layout: &Layout, region: &GatewayRegion) -> anyhow::Result<()> {
     let office = Office {
         ca: load_ca(layout, region.name())?,
@@ -159,7 +159,7 @@ pub fn close_key(layout: &Layout) -> anyhow::Result<()> {
     closed.with_context(|| format!("cannot make {} private", path.display()))
 }
 
-/// Whether a region has a key, and where.
+/// Whether a region has an archive key, and whether this data folder holds it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeyState {
     /// The region has no archive key, so its catalog is not backed up.

@@ -1,4 +1,4 @@
-//! Lays regions out from an archive. Their nodes then restore every resource, as if users had asked for it.
+//! Recreates regions' data folders from an archive. Their nodes then restore every resource, as if users had asked for it.
 //!
 //! Invariant: all checks come before the first change, and the regions appear in the data folder by one rename.
 
@@ -31,7 +31,7 @@ use crate::objects::probe;
 use crate::services::{Outlook, outlooks};
 
 const STAGE: &str = "restoring";
-/// A data folder with no more than these counts as empty.
+/// The entries that a data folder may contain and still count as empty for a restore.
 const HARMLESS: [&str; 7] = [
     STAGE,
     "archive",
@@ -48,7 +48,7 @@ pub struct RestoreOptions {
     pub key: Key,
     /// This host's root keys, for the new nodes.
     pub root_keys: RootKeys,
-    /// The histories to restore; each region's last one if empty.
+    /// The ids of the catalog histories (timelines) to restore. If empty, each region's latest.
     pub histories: Vec<String>,
     /// The nodes as `NODE=IP:PORT`; the former ones on this machine if empty.
     pub nodes: Vec<String>,
@@ -70,7 +70,7 @@ pub struct Restoration {
     /// Whether the nodes run under `quorate host`. Then only the first host is set up, and the others join it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_hosts: bool,
-    /// Its resources.
+    /// The expected recovery outcome of each resource.
     pub resources: Vec<Outlook>,
 }
 
@@ -103,7 +103,7 @@ struct Plan {
     directory: Directory,
 }
 
-/// Lays out the regions whose backups the key decrypts, in an empty data folder. The archive is only read.
+/// Recreates the regions whose backups the key decrypts, in an empty data folder. The archive is only read.
 pub async fn lay_out(
     layout: &Layout,
     archive: &Archive,
@@ -325,7 +325,7 @@ mod tests {
     use super::*;
     use crate::copy::tests::{RELEASED, archive_with, fake_key};
 
-    /// Plans the restore of the released copy, into a data folder that has one file with key 1 in it.
+    /// Plans the restore of the catalog backup fixture, into a data folder that has one file with key 1 in it.
     async fn plan(key: u8, zones: &[char], file: &str) -> anyhow::Result<Vec<Plan>> {
         let (folder, archive) = archive_with(RELEASED).await;
         std::fs::write(folder.path().join(file), fake_key(1).reveal())?;

@@ -30,7 +30,7 @@ pub async fn scrub_archive(archive: Archive, voter: Arc<Replica>, lease: Lease, 
     };
     tokio::time::sleep(every.min(FIRST_ROUND_AFTER)).await;
     loop {
-        // A former leader goes on while it knows of damage, so that its warning stays true.
+        // A former leader keeps scrubbing while it knows of damaged objects, so that its warning stays accurate.
         if voter.sessions().is_ok() || !scrub.damaged.is_empty() {
             let warning = scrub
                 .round(&voter)

@@ -1,4 +1,4 @@
-//! The hooks of all services, as one.
+//! Combines the backup and recovery hooks of all services.
 
 use serde::{Deserialize, Serialize};
 

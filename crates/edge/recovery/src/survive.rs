@@ -1,7 +1,7 @@
-//! Has a region go on from the stopped nodes of one zone, after the two others are lost for good.
+//! Recovers a region from the stopped nodes of one zone, after the two others are lost for good.
 //!
-//! Invariant: the lost nodes are shut out before any group is changed, and the catalog is changed last, by one exchange of folders.
-//! So an attempt that is cut short can be repeated.
+//! Invariant: the lost nodes are fenced before any Raft group is changed, and the catalog is changed last, by one exchange of
+//! folders. So an attempt that is cut short can be repeated.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -24,7 +24,7 @@ use crate::fence::{GAP, directory_in, issue, shut_out};
 use crate::history::ArchiveHistory;
 use crate::services::{Outlook, outlooks};
 
-/// How long the other zones have to show that they still serve.
+/// Timeout for checking whether the supposedly lost zones still respond.
 const LIFE_SIGN_WAIT: Duration = Duration::from_secs(3);
 
 /// The plan for the nodes of the surviving zone in one data folder.
@@ -34,16 +34,16 @@ pub struct Survival {
     zone: ZoneName,
     survivors: Vec<Voter>,
     directory: Directory,
-    /// None on a host without the zone's voter.
+    /// The surviving catalog voter and its catalog's content. None on a host without the zone's voter.
     catalog: Option<(Voter, Draft)>,
-    /// The nodes that are shut out.
+    /// The lost nodes, which are fenced permanently.
     pub lost: BTreeSet<NodeId>,
     /// The fate of each resource; empty on a host without the zone's voter.
     pub resources: Vec<Outlook>,
 }
 
 impl Survival {
-    /// Reads what the zone has. Changes nothing.
+    /// Plans a region's recovery from the data of its surviving zone. Changes nothing.
     pub async fn plan(
         layout: &Layout,
         root_keys: RootKeys,
@@ -88,7 +88,8 @@ impl Survival {
                 shut_out(&mut plan.directory, &plan.lost, GAP);
                 catalog.put(DIRECTORY_ID, &plan.directory);
             }
-            // Use a smaller version jump on a host without the voter, so that the catalog's directory supersedes this one.
+            // Use a smaller version jump on a host without the voter, so that the catalog's directory of nodes supersedes this
+            // host's copy.
             None => shut_out(&mut plan.directory, &plan.lost, GAP / 100),
         }
         Ok(plan)

@@ -1,4 +1,4 @@
-//! The calls of `bpf(2)` that are needed, and the program.
+//! Wrappers for `bpf(2)`, and the BPF program that steers connections.
 //!
 //! Plain calls rather than a library: the program has twenty instructions, and what libraries bring is for programs that a
 //! compiler has made.
@@ -89,7 +89,7 @@ impl From<SocketAddrV4> for Key {
 #[derive(Clone, Copy)]
 struct Instruction {
     code: u8,
-    /// Destination in the lower half, source in the upper one.
+    /// The destination register in the low four bits, and the source register in the high four.
     registers: u8,
     offset: i16,
     value: i32,
@@ -123,7 +123,8 @@ const LOCAL_IP: i16 = 40;
 const LOCAL_PORT: i16 = 60;
 const PASS: i32 = 1;
 
-/// Looks the packet's own address up in the map, and gives the connection to the socket that is there.
+/// The BPF program: it looks up a new connection's destination address in the map, and assigns the connection to the socket
+/// found.
 fn program(map: RawFd) -> [Instruction; 20] {
     [
         op(COPY, 6, 1, 0, 0),
@@ -211,7 +212,7 @@ pub(super) fn load_program(map: BorrowedFd<'_>) -> io::Result<OwnedFd> {
     make(PROG_LOAD, attributes)
 }
 
-/// Attaches the program to a network; it is there as long as the descriptor that this returns.
+/// Attaches the BPF program to a network namespace. It stays attached until the returned descriptor is closed.
 pub(super) fn attach(program: BorrowedFd<'_>, network: BorrowedFd<'_>) -> io::Result<OwnedFd> {
     let attributes = LinkCreate {
         program: raw(program),

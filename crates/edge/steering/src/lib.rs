@@ -4,11 +4,11 @@
 //! stands between them. Linux lets a BPF program choose the socket for a new connection (`BPF_PROG_TYPE_SK_LOOKUP`). Ours looks
 //! the address up in a map, and leaves connections to other addresses alone.
 //!
-//! Owns the map, the program, and how connections that stand are found and cut. Must not know what an endpoint is.
+//! Owns the BPF map and program, and how established connections are found and cut. Must not know what an endpoint is.
 //!
 //! Invariants
-//! - Nothing stays in the kernel once a [`Steering`] is dropped or its process has ended, however it ended: program and map
-//!   live as long as its descriptors. Connections that stand go on.
+//! - Nothing stays in the kernel once a [`Steering`] is dropped or its process has ended, however it ended: program and map live
+//!   as long as its descriptors. Established connections continue.
 //! - A server that ends takes its socket out of the map by itself: new connections then reach whoever listens on the address.
 
 mod bpf;
@@ -34,7 +34,7 @@ pub struct Steering {
 }
 
 impl Steering {
-    /// Attaches the program, and tries once whether the kernel does all that is needed.
+    /// Attaches the BPF program, and runs a self-test of the kernel's support.
     ///
     /// # Errors
     /// The kernel's error: permission denied, or no support.
@@ -58,7 +58,7 @@ impl Steering {
         bpf::insert(self.map.as_fd(), at, listener)
     }
 
-    /// Has new connections to `at` reach whoever listens there.
+    /// Stops steering new connections to `at`, so that they reach the socket bound to that address.
     ///
     /// # Errors
     /// The kernel's error. An address that was not steered is no error.
@@ -69,7 +69,7 @@ impl Steering {
         }
     }
 
-    /// Whether new connections to `at` reach a socket of the map: not once its server has ended.
+    /// Whether new connections to `at` are steered to a socket in the BPF map. False once that socket's server has exited.
     #[must_use]
     pub fn leads(&self, at: SocketAddrV4) -> bool {
         bpf::has(self.map.as_fd(), at)

@@ -15,7 +15,7 @@ use crate::sockets;
 /// need dozens of listeners at once.
 static SEEN: Mutex<BTreeMap<i32, BTreeMap<u64, i32>>> = Mutex::new(BTreeMap::new());
 
-/// The socket that listens on `at` in this network, taken from the process that has it; none when there is none.
+/// Duplicates the socket that listens on `at` in this network namespace from its owning process. None if nothing listens.
 ///
 /// # Errors
 /// When this process may not inspect the socket's process.

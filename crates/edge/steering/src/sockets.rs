@@ -119,7 +119,7 @@ fn sockets(states: StateFlags, at: SocketAddrV4) -> io::Result<Vec<InetResponse>
     Ok(found)
 }
 
-/// Sends one request and hands over what is answered, until the answer ends.
+/// Sends one netlink request, and passes each message of the response to `heard`.
 fn ask<M>(flags: u16, message: M, mut heard: impl FnMut(NetlinkPayload<M>)) -> io::Result<()>
 where
     M: NetlinkSerializable + NetlinkDeserializable,

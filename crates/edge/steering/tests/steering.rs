@@ -1,4 +1,4 @@
-//! On this machine's own kernel.
+//! Tests of connection steering against this machine's real kernel.
 
 #![allow(clippy::unwrap_used, reason = "a test ends at the first surprise")]
 

@@ -48,7 +48,7 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    /// A page that follows no region yet.
+    /// Creates the metrics page, with no region added yet.
     pub fn new(relay: Relay, counters: Arc<Counters>) -> Metrics {
         Metrics {
             relay,

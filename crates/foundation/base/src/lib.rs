@@ -1,4 +1,4 @@
-//! Nouns that three crates share: ids, ARNs, epochs, times and ports.
+//! Basic types that at least three crates share: ids, ARNs, epochs, times and ports.
 //!
 //! Owns the spelling of names that cross crates. Must not know what any service does with them.
 

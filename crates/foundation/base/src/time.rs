@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 const CLOCKS_APART_MS_MAX: u64 = 2_000;
 
 static STARTED: LazyLock<Instant> = LazyLock::new(Instant::now);
-/// The agreed time at `STARTED`; 0 in a process that agrees on no time.
+/// The region's agreed wall-clock time at the monotonic instant `STARTED`; 0 if this process has not been given one.
 static AGREED_START_MS: AtomicU64 = AtomicU64::new(0);
 
 fn running_ms() -> u64 {
@@ -27,7 +27,8 @@ fn running_ms() -> u64 {
 pub struct UnixMillis(pub u64);
 
 impl UnixMillis {
-    /// The host's clock, unless it disagrees with the agreed time. So no caller ever sees a jump of one host's clock.
+    /// The host's clock, unless it disagrees with the time of the majority of the region's voters. So no caller ever sees a jump
+    /// of one host's clock.
     #[must_use]
     pub fn now() -> UnixMillis {
         let host = UnixMillis::of_host();
@@ -35,14 +36,14 @@ impl UnixMillis {
         overruling.unwrap_or(host)
     }
 
-    /// The time that was last agreed on, carried forward by the monotonic clock.
+    /// The time that the region's voters last agreed on, carried forward by the monotonic clock.
     #[must_use]
     pub fn agreed() -> Option<UnixMillis> {
         let start_ms = AGREED_START_MS.load(Ordering::Relaxed);
         (start_ms > 0).then(|| UnixMillis(start_ms + running_ms()))
     }
 
-    /// Sets the agreed time for this whole process.
+    /// Sets, for this whole process, the wall-clock time that the region's voters agree on.
     pub fn agree_on(now: UnixMillis) {
         AGREED_START_MS.store(now.0.saturating_sub(running_ms()), Ordering::Relaxed);
     }

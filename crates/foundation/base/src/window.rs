@@ -78,7 +78,7 @@ pub enum WindowFault {
     Overlap,
 }
 
-/// A span on a clock that goes round once a day or once a week.
+/// A time window that repeats daily or weekly.
 #[derive(Clone, Copy)]
 struct Span {
     from: u64,
@@ -161,7 +161,7 @@ impl Span {
         })
     }
 
-    /// Minutes from its beginning to `minute`.
+    /// Minutes from the window's start to `minute`, wrapping around the day or week.
     fn minutes_to(self, minute: u64) -> u64 {
         (minute + self.around - self.from) % self.around
     }

@@ -57,7 +57,7 @@ impl Cipher {
         CIPHER.clone()
     }
 
-    /// The public name of its key.
+    /// The id of the cipher's key, which is not secret.
     #[must_use]
     pub fn key_id(&self) -> String {
         self.0.key.id()

@@ -1,7 +1,7 @@
 //! The empty file in a store's folder whose name says which key encrypts the store.
 //!
-//! It is `sealing-ID` while bytes of an older release may lie there unencrypted, and `sealed-ID` afterwards. Without it, a wrong
-//! key would look like damage.
+//! The marker file is named `sealing-ID` while the store may hold an older release's unencrypted data, and `sealed-ID`
+//! afterwards. Without it, a wrong key would look like damage.
 
 use std::fs::{self, File};
 use std::io;
@@ -23,7 +23,7 @@ impl EncryptionMark {
     /// Opens or creates a folder's encryption marker, and the folder if it is missing. An empty folder counts as fully encrypted.
     ///
     /// # Errors
-    /// If it has the mark of another key, or cannot be written.
+    /// If the folder is marked as encrypted with another key, or cannot be written.
     pub fn open(folder: &Path, cipher: &Cipher) -> io::Result<EncryptionMark> {
         let mark = EncryptionMark {
             folder: folder.to_owned(),

@@ -92,7 +92,7 @@ pub struct ScratchPages {
 }
 
 impl ScratchPages {
-    /// Takes an empty file.
+    /// Creates an encrypted page store in an empty file.
     #[must_use]
     pub fn new(file: File) -> ScratchPages {
         ScratchPages {
@@ -102,7 +102,7 @@ impl ScratchPages {
         }
     }
 
-    /// The file, for giving the space of unused places back.
+    /// The underlying file, so that the caller can free the disk space of unused slots.
     #[must_use]
     pub fn file(&self) -> &File {
         &self.file

@@ -27,7 +27,7 @@ pub(crate) struct FirstElection(Mutex<Option<Pending>>);
 #[derive(Default)]
 struct Pending {
     first_grant: Option<Instant>,
-    /// How long to wait for each other voter.
+    /// How long the first election after a restart waits for each other voter's reply.
     waits: BTreeMap<VoterId, Duration>,
 }
 

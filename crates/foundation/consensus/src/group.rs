@@ -1,4 +1,4 @@
-//! One voter of a Raft group: commands in, agreement out.
+//! One voter of a Raft group, which replicates proposed commands.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -28,7 +28,7 @@ const ENTRIES_AT_ONCE: u64 = 64;
 
 /// Delay before an election, so that the other voters also learn of the leader's death.
 const NEWS_DELAY: Duration = Duration::from_millis(20);
-/// Time for one voter to be elected before the next one asks.
+/// The stagger between voters' campaigns: the time that one has to win before the next starts.
 const VOTE_TURN: Duration = Duration::from_millis(150);
 /// Time for one voter of a new group to be elected before the next one campaigns.
 const FOUNDER_TURN: Duration = Duration::from_millis(30);
@@ -38,9 +38,9 @@ const FOUNDER_TURN: Duration = Duration::from_millis(30);
 pub struct GroupConfig {
     /// Time between a leader's heartbeats.
     pub heartbeat_ms: u64,
-    /// Shortest silence after which a voter asks for votes.
+    /// The minimum election timeout.
     pub election_ms_min: u64,
-    /// Longest silence after which a voter asks for votes.
+    /// The maximum election timeout.
     pub election_ms_max: u64,
     /// Whether this voter has quarantined a damaged log. It then neither bootstraps a new group nor lets another voter do so.
     pub had_log: bool,
@@ -76,7 +76,7 @@ pub enum GroupError {
 /// Whether this voter leads, as far as it knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leadership {
-    /// The leader's number, if one is known.
+    /// The leader's voter id, if one is known.
     pub leader: Option<VoterId>,
     /// The term, to tell one leadership from the next.
     pub term: u64,
@@ -155,9 +155,9 @@ impl Group {
         self.admission.route(&self.raft, router);
     }
 
-    /// Forms the group out of these voters, of which this is one. Every one of them calls it, with the same list. A group is
-    /// formed when all of them have been there once; on one that was formed before it does nothing. A voter that has lost its
-    /// log takes part again when the others have taken it out of the group and in again. Returns once this voter takes part.
+    /// Bootstraps the Raft group from these voters, which include this one. Each calls it with the same list, and all must be
+    /// reachable once. It does nothing for an existing group. A voter that has lost its log is first removed and re-added by the
+    /// others. Returns once this voter takes part.
     ///
     /// # Errors
     /// `Unavailable` when storage failed.
@@ -181,7 +181,7 @@ impl Group {
             Err(RaftError::APIError(InitializeError::NotAllowed(_))) => return Ok(()),
             Err(e) => return Err(unavailable(&e)),
         }
-        // All founders ask for votes at once, which often elects nobody. They ask again one after another.
+        // All initial voters campaign at once, which often splits the vote. So their retries are staggered.
         let lower = others.iter().filter(|other| other.id() < self.own);
         tokio::time::sleep(lower.fold(FOUNDER_TURN, |pause, _| pause + FOUNDER_TURN)).await;
         if self.leadership().leader.is_none() {
@@ -194,7 +194,7 @@ impl Group {
         Ok(())
     }
 
-    /// Has the command agreed on and applied; returns the state machine's answer.
+    /// Replicates and applies a command, and returns the state machine's response.
     ///
     /// # Errors
     /// After `Unavailable` the command may or may not be applied, or be applied later.
@@ -230,10 +230,11 @@ impl Group {
         }
     }
 
-    /// Asks for votes in place of a leader that is known to be gone.
+    /// Starts an election to replace a leader that is known to be dead.
     ///
-    /// A voter refuses its vote for `election_ms_max` after a heartbeat, unless it is a candidate itself. So all stand at once.
-    /// Within a term the highest number wins, and that voter asks last. If its log is behind, they ask again one after another.
+    /// A voter refuses its vote for `election_ms_max` after a heartbeat, unless it is a candidate itself. So all campaign at
+    /// once. Within a term the highest voter id wins, and that voter campaigns last. If its log is behind, they retry one after
+    /// another.
     pub async fn succeed(&self) {
         let gone = self.leadership();
         let metrics = self.raft.metrics().borrow().clone();

@@ -1,8 +1,8 @@
 //! Raft groups with a durable log: the only user of openraft.
 //!
-//! Owns agreement on an order of commands and their durability. Must not know what a command means. There is one
-//! `Group` by itself, with its state in memory, and a `Host` of many groups that share a log, each with a machine that
-//! keeps its state on disk.
+//! Owns agreement on an order of commands and their durability. Must not know what a command means. There is one `Group` by
+//! itself, with its state in memory, and a `Host` of many groups that share a log, each with a state machine that keeps its state
+//! on disk.
 //!
 //! Invariants
 //! - A vote or an append is answered after it is on disk.

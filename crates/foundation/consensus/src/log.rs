@@ -1,7 +1,7 @@
 //! The group's log, vote and newest snapshot on disk, in one fjall database.
 //!
-//! Keyspace `log` holds entries under their index (8 bytes, big-endian). Keyspace `meta` holds the vote, the
-//! last purged log id, the newest snapshot with its description, and the voter's `memory`. Each value starts with a
+//! Keyspace `log` holds entries under their index (8 bytes, big-endian). Keyspace `meta` holds the vote, the last purged log id,
+//! the newest snapshot with its description, and the voter's record of its log's identity (`memory`). Each value starts with a
 //! format byte.
 //!
 //! Invariant: a vote, a snapshot or an append is synced before openraft is told that it is written. After a sync
@@ -247,7 +247,7 @@ impl RaftLogStorage<Types> for LogStore {
     }
 }
 
-/// Syncs appends and calls them back, in their order: all that wait share one sync.
+/// Syncs appends and runs their callbacks in order. All queued appends share one fsync.
 fn sync_appends(db: &Database, waiting: &Receiver<LogFlushed<Types>>) {
     while let Ok(first) = waiting.recv() {
         let batch: Vec<_> = std::iter::once(first).chain(waiting.try_iter()).collect();

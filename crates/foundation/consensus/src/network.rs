@@ -1,4 +1,4 @@
-//! A single group's messages over the region's calls.
+//! Sends a single Raft group's messages over the region's RPC transport.
 
 use std::sync::Arc;
 
@@ -136,7 +136,7 @@ impl RaftNetwork<Types> for Peer {
     }
 }
 
-/// Answers the messages of peers, once this voter takes part.
+/// Registers the Raft RPC handlers. They serve peers only once this voter is admitted to the group.
 pub(crate) fn route(
     raft: &Raft,
     admission: &Admission,

@@ -1,6 +1,6 @@
 //! Reads and writes the log of a voter that does not run, after a disaster.
 //!
-//! Nothing here is agreed on with anybody. The caller sees to it that the former voters are shut out for good.
+//! These functions bypass consensus. The caller must fence the former voters permanently.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -25,7 +25,7 @@ pub(crate) fn membership_of(voters: &[Voter]) -> Membership<VoterId, Voter> {
     Membership::new(vec![nodes.keys().copied().collect()], nodes)
 }
 
-/// Applies all of the log in `folder` to `machine`, with the entries that may never have been agreed on.
+/// Applies all of the log in `folder` to `machine`, including entries that may be uncommitted.
 ///
 /// # Errors
 /// When the log cannot be read, or its voter runs.

@@ -19,7 +19,7 @@ pub type VoterId = u64;
 /// The step between the Raft ids of consecutive nodes in one zone. The zone's letter gives the offset within a step.
 const IDS_PER_ORDINAL: u64 = 100;
 
-/// Where a voter is called.
+/// A Raft voter's node and address.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Voter {
     /// The node.

@@ -63,7 +63,7 @@ pub(crate) fn whole_batches(
 /// Reads one batch.
 ///
 /// # Errors
-/// When the journal cannot be read. Where it ends is no error.
+/// When the journal cannot be read. Reaching its end is not an error.
 fn read_batch(journal: &mut impl Read) -> io::Result<Found> {
     let mut start = [0; START_BYTES];
     if !fill(journal, &mut start)? || start == [0; START_BYTES] {
@@ -135,7 +135,7 @@ fn number(bytes: &[u8]) -> u64 {
     u64::from_le_bytes(*first)
 }
 
-/// The lowest number of the whole batches that stand anywhere in `bytes`, of those above `after`.
+/// Scans `bytes` for complete batches at any offset, and returns their lowest sequence number above `after`.
 pub(crate) fn first_batch_in(bytes: &[u8], after: u64) -> Option<u64> {
     let mut lowest: Option<u64> = None;
     let mut at = 0;

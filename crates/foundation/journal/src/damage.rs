@@ -7,7 +7,7 @@ use nix::errno::Errno;
 
 const NOTE: &str = "damaged";
 
-/// The damage that was noted of the database in `folder`.
+/// The corruption that has been recorded for the database in `folder`, if any.
 #[must_use]
 pub fn damage_in(folder: &Path) -> Option<String> {
     std::fs::read_to_string(folder.join(NOTE)).ok()

@@ -76,7 +76,7 @@ impl Deref for Database {
 /// The free space on a folder's disk.
 ///
 /// # Errors
-/// When the folder cannot be asked about.
+/// When the folder's file system cannot be queried.
 pub fn free_bytes(folder: &Path) -> std::io::Result<u64> {
     let disk = nix::sys::statvfs::statvfs(folder)?;
     Ok(disk.blocks_available().saturating_mul(disk.fragment_size()))

@@ -1,4 +1,4 @@
-//! The file `extent` beside the journals: how much the database had at its last sync.
+//! The file `extent` beside the journals: the newest journal's length and the number of keyspaces at the last sync.
 //!
 //! ```text
 //! "QEXTENT1" [sequence number 8] [newest journal 8] [its length 8] [keyspaces 8]
@@ -32,7 +32,8 @@ pub(crate) struct Extent {
 }
 
 impl Extent {
-    /// Empties the file, durably: opening a database shortens its journal.
+    /// Durably empties the `extent` file, whose recorded journal length becomes invalid when opening the database truncates the
+    /// journal.
     pub(crate) fn reset(folder: &Path) -> io::Result<File> {
         let file = File::create(folder.join(NAME))?;
         file.sync_all()?;
@@ -82,7 +83,7 @@ impl Extent {
     }
 }
 
-/// Checks that a closed database has all that it had at the sync of `synced_below`.
+/// Checks that a closed database has lost no journal data or keyspace since the sync that reached sequence number `synced_below`.
 pub(crate) fn check_extent(folder: &Path, synced_below: u64) -> io::Result<()> {
     let keyspaces = whole_keyspaces(folder)?;
     let extent = read_if_there(&folder.join(NAME))?.and_then(|bytes| Extent::decode(&bytes));
@@ -116,7 +117,7 @@ pub(crate) fn check_extent(folder: &Path, synced_below: u64) -> io::Result<()> {
     })
 }
 
-/// Whether the keyspace still has the table list under which the journal was found to be needed.
+/// Whether the keyspace's list of SSTables is still the version in `needed`. If so, fjall cannot have deleted that journal.
 fn has_version(folder: &Path, needed: Needed) -> io::Result<bool> {
     let current = read_if_there(&folder.join(format!("keyspaces/{}/current", needed.keyspace)))?;
     Ok(current.is_some_and(|current| current.starts_with(&needed.version.to_le_bytes())))

@@ -136,7 +136,7 @@ fn inspect_journal(
 }
 
 struct JournalEnd {
-    /// The number of the last whole batch.
+    /// The sequence number of the last complete batch.
     last: Option<u64>,
     /// The bytes of the whole batches that no sync has covered.
     unsynced: Range<u64>,

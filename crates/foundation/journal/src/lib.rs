@@ -5,7 +5,7 @@
 //! Invariants
 //! - [`Database::sync`] succeeds only when everything that was committed before is on disk. After one that failed none succeeds.
 //! - A torn end that was never synced is cut off when the database is opened. A journal that is damaged below is refused.
-//! - So is a database that has lost a file or the end of one. [`damage_in`] tells damage from other failures.
+//! - A database with a missing or truncated file is refused. [`damage_in`] tells damage from other failures.
 
 mod batches;
 mod damage;

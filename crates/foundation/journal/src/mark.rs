@@ -3,8 +3,8 @@
 //! ```text
 //! "QSYN" [version 4] [sequence number 8] [xxh3 of all before 8]
 //! ```
-//! It is written after each sync, and synced itself only when the database is opened. So it tells of no batch that may be
-//! missing, and after a power cut it may lack the last half minute.
+//! The `synced` file is written after each journal sync, and synced itself only when the database is opened. So it never claims a
+//! batch that is not durable, but after a power cut it may lack the last half minute.
 
 use std::fs::File;
 use std::io;

@@ -1,7 +1,7 @@
 //! Which older journal the database still needs. fjall removes a journal once its rows are in tables, and notes that nowhere.
 //!
-//! So one row stands witness: it is in that journal or an earlier one, and in no table of its keyspace. While the keyspace's list of
-//! tables stays the same, fjall cannot have removed the journal.
+//! To find out, this module tracks one unflushed row (a witness). That row is in that journal or an earlier one, and in no table
+//! of its keyspace. While the keyspace's list of tables stays the same, fjall cannot have removed the journal.
 
 use std::collections::VecDeque;
 use std::io;
@@ -11,7 +11,7 @@ use fjall::{AbstractTree, Keyspace, KeyspaceCreateOptions};
 
 use crate::inspection::journal;
 
-/// A journal that is needed as long as a keyspace has this version of its list of tables.
+/// A journal with unflushed rows. It must exist as long as a keyspace's list of SSTables has this version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Needed {
     pub(crate) journal: u64,

@@ -14,7 +14,7 @@ use crate::damage::{damage_of, damaged};
 use crate::inspection::check_journals;
 
 const CHUNK_BYTES: usize = 1 << 20;
-/// The rest after a full chunk, which keeps a scrub below 100 MB/s.
+/// The pause after each full chunk, which throttles a scrub to below 100 MB/s.
 const CHUNK_REST: Duration = Duration::from_millis(10);
 
 type Open = BTreeMap<PathBuf, Weak<fjall::Database>>;

@@ -21,7 +21,7 @@ use crate::mark::SyncMark;
 use crate::needed::Witnesses;
 use crate::rewrite::rewrite;
 
-/// The journals of one database, as far as they are not known to be synced.
+/// Open handles to those journals of one database that may still need an fsync.
 pub(crate) struct Syncs {
     folder: PathBuf,
     /// The lock allows one fsync at a time, because a file reports a write failure to only one caller.
@@ -102,7 +102,7 @@ impl State {
         Ok(self.mark.write(written)?)
     }
 
-    /// Syncs the open journals. Returns what the database had before, which is therefore on disk.
+    /// Fsyncs the open journals. Returns the journal length and keyspace count from just before, which are therefore durable.
     fn sync_journals(&self, db: &fjall::Database, synced_below: u64) -> io::Result<Extent> {
         let mut extent = Extent {
             synced_below,

@@ -70,7 +70,7 @@ impl Drop for Disk {
     }
 }
 
-/// Whether a sync succeeded after one of fjall's own had lost what was written.
+/// Whether `sync` wrongly reports success after one of fjall's background fsyncs has failed and lost writes.
 fn lies(disk: &Disk, folder: &Path, sync: impl Fn(&Database) -> fjall::Result<()> + Sync) -> bool {
     let db = Database::open(folder, |builder| builder).unwrap();
     let options = || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES);

@@ -1,4 +1,5 @@
-//! Flips bits in each file of a database, cuts it short and removes it, by seed. The rows are right, or the damage is named.
+//! Corrupts each file of a database by seeded bit flips, truncation and deletion. Either the rows read back correctly, or
+//! corruption is reported.
 
 #![allow(clippy::unwrap_used)]
 
@@ -118,7 +119,7 @@ fn an_older_journal_may_go_only_once_its_rows_are_in_tables() {
             ["rows", "busy"].map(|name| db.keyspace(name, KeyspaceCreateOptions::default).unwrap());
         quiet.insert("key", "value").unwrap();
         db.sync().unwrap();
-        // fjall begins another journal at a flush, if it has written 64 MB. Noise does not shrink.
+        // fjall rotates its journal at a flush once it has written 64 MB. Use random data, which does not compress.
         let noise = (0..1_u64 << 17).flat_map(|n| xxh3_64_with_seed(&[], n).to_le_bytes());
         let noise: Vec<u8> = noise.collect();
         for key in 0..63_u8 {

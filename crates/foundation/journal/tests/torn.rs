@@ -22,7 +22,7 @@ fn open(folder: &Path) -> fjall::Result<(Database, Keyspace)> {
     Ok((db, rows))
 }
 
-/// Writes so many rows and syncs the first of them.
+/// Writes `rows_written` batches, and syncs after the first `synced` of them.
 fn written(folder: &Path, rows_written: u8, synced: u8) {
     let (db, rows) = open(folder).unwrap();
     for number in 0..rows_written {
@@ -100,7 +100,8 @@ fn damage_where_it_was_synced_is_refused_and_nothing_is_cut_off() {
     }
 }
 
-/// fjall gives tables numbers, too, and does not know them after a start: batches get lower ones than the last sync covered.
+/// fjall also spends sequence numbers on tables, and forgets those at a restart. So new batches may be numbered below the last
+/// synced one.
 #[test]
 fn a_torn_batch_with_a_number_that_was_used_before_is_no_damage() {
     let folder = tempfile::tempdir().unwrap();

@@ -16,7 +16,7 @@ pub struct Subject {
 /// One metric of a subject.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Metric {
-    /// The subject.
+    /// The namespace and dimensions that the metric belongs to.
     pub of: Subject,
     /// As in `CPUUtilization`.
     pub name: String,

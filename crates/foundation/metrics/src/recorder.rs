@@ -100,7 +100,7 @@ impl Recorder {
         self.change((metric, at_s), unit, |open| open.summary.add(samples))
     }
 
-    /// Sets a figure that other processes may report too. It counts once.
+    /// Sets a value that several processes may report for the same period. Their reports count as one sample.
     pub fn set(&self, metric: Metric, unit: &'static str, at_s: u64, samples: Summary) {
         self.change((metric, at_s), unit, |open| {
             (open.writer, open.summary) = (ANY_WRITER, samples)
@@ -134,7 +134,7 @@ impl Recorder {
         true
     }
 
-    /// The slots that have samples which are not stored yet.
+    /// The data points that have samples which are not yet in the metrics store.
     #[must_use]
     pub fn unstored(&self) -> Batch {
         let mut batch = Batch::default();

@@ -1,7 +1,7 @@
 //! Points of metrics, and how copies of them merge.
 //!
-//! Invariant: a writer only adds samples to a slot, and always sends all of them. So the copy with more samples is the newer one,
-//! and copies can be merged in any order, any number of times.
+//! Invariant: a writer only adds samples to a data point (slot), and always sends all of them. So the copy with more samples is
+//! the newer one, and copies can be merged in any order, any number of times.
 
 use std::collections::BTreeMap;
 
@@ -64,7 +64,7 @@ impl Series {
         }
     }
 
-    /// Merges another copy. The newest point's unit holds.
+    /// Merges another replica's copy of this series. The unit of the newest point wins.
     pub fn merge(&mut self, other: Series) {
         if (other.newest_s(), &other.unit) > (self.newest_s(), &self.unit) {
             self.unit = other.unit;
@@ -84,7 +84,7 @@ impl Batch {
         self.0.entry(metric).or_default().merge(series);
     }
 
-    /// Merges another copy.
+    /// Merges another batch of metrics into this one, series by series.
     pub fn merge(&mut self, other: Batch) {
         other
             .0

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Bins for each power of two.
+/// Histogram bins for each power of two.
 const BINS_PER_DOUBLING: f64 = 36.0;
 
 /// Summary statistics of a set of samples.
@@ -16,7 +16,7 @@ pub struct Summary {
     pub min: f64,
     /// The largest.
     pub max: f64,
-    /// Samples by the logarithm of their value, in order. Empty while all are equal, or if only their totals are known.
+    /// A histogram with logarithmic bins, in order. Empty while all samples are equal, or if only their totals are known.
     bins: Vec<(i16, f64)>,
 }
 

@@ -140,7 +140,7 @@ pub(crate) struct Facts<'a> {
 }
 
 impl Facts<'_> {
-    /// Empty if the key is absent.
+    /// The values of a condition key in this request; empty if the key is absent.
     pub(crate) fn values(&self, key: &Key) -> Vec<Cow<'_, str>> {
         let Facts {
             permissions,

@@ -31,7 +31,7 @@ pub enum Kind {
     Resource,
     /// A KMS key. It must itself allow the caller, or the account.
     Key,
-    /// A role's trust policy. It works as `Key` does, and names no resource.
+    /// A role's trust policy. Like a KMS key policy, it must itself allow the caller or the account. It names no resource.
     Trust,
 }
 

@@ -93,7 +93,7 @@ impl Permissions {
             })
     }
 
-    /// All resources on which the caller's own policies allow the need's action.
+    /// All resources on which the caller's own policies allow the action of this required permission.
     #[must_use]
     pub fn scope(&self, need: &Need, circumstances: &Circumstances<'_>) -> Scope {
         let trial = Trial::new(self, need, circumstances);

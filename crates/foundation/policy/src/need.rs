@@ -34,7 +34,7 @@ pub enum Demand {
     NoDeny,
 }
 
-/// The facts that the resource's own region and service must add before a need is evaluated.
+/// The facts that the resource's own region and service must add before a required permission is evaluated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Lookup {
     /// Its tags, policy and condition keys.
@@ -46,7 +46,7 @@ pub enum Lookup {
 /// How much request context a service must supply to evaluate some policies. It may always supply more.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Depth {
-    /// Actions, resources, their policies, and the keys that those read.
+    /// Actions, resources, their policies, and the condition keys that those policies use.
     #[default]
     Resources,
     /// Also `dynamodb:LeadingKeys`. Tenants' policies read it for every item, and often nothing else.
@@ -126,7 +126,7 @@ impl Need {
         }
     }
 
-    /// Sets [`Need::is_prefix`].
+    /// Marks the resource as a prefix whose objects are each authorized later ([`Need::is_prefix`]).
     #[must_use]
     pub fn for_each_object(self) -> Need {
         Need {
@@ -213,7 +213,7 @@ impl Need {
         Need { policy, ..self }
     }
 
-    /// Another action with the same resource, keys and policy.
+    /// A copy of this required permission for another action, with the same resource, condition keys and resource policy.
     #[must_use]
     pub fn for_action(&self, action: impl Into<String>) -> Need {
         Need {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::document::Policy;
 use crate::need::Depth;
 
-/// The holder of a key.
+/// The IAM principal that an access key belongs to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Principal {
     /// The account itself. No policy limits it.

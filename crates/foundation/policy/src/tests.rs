@@ -75,7 +75,8 @@ fn conditions_hold_as_the_guide_says() {
 
 #[test]
 fn a_resources_policy_counts_by_whom_it_names() {
-    // Allowed without a policy of one's own, with one, and with one inside a boundary that allows nothing.
+    // Each case says whether the call is allowed: without an identity policy, with one, and with one under a boundary that allows
+    // nothing.
     let cases = [
         (Kind::Resource, SESSION, [true, true, true]),
         (Kind::Resource, ROLE, [true, true, false]),
@@ -119,7 +120,7 @@ fn a_resources_policy_counts_by_whom_it_names() {
 
 #[test]
 fn doubt_refuses() {
-    // Whether the statement grants an unknown call of S3 as an Allow, and whether it refuses one as a Deny.
+    // Each case says whether the statement, as an Allow, grants an unknown S3 action, and whether, as a Deny, it refuses one.
     let cases = [
         (json!({ "Action": "S3:*" }), true, true),
         (json!({ "Action": "s3:?" }), false, true),

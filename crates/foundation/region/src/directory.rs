@@ -1,4 +1,4 @@
-//! Where the region's nodes are called, and which certificates of its processes still count.
+//! The region's directory: its nodes' addresses, and which of its processes' certificates are not revoked.
 //!
 //! An identity holds what was true when its token was made. Later changes are in the directory: kept in the catalog, followed by
 //! every process, and on disk beside its identity, so that it also holds before the catalog is reached.
@@ -23,10 +23,10 @@ use crate::secret_file::replace_secret;
 
 const GENERATION: &str = "generation-";
 
-/// Generations of one process's tokens.
+/// The range of valid generations of one process's join token. Each reissue starts a new generation.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Generations {
-    /// The newest that was issued.
+    /// The generation of the newest join token issued.
     pub issued: u32,
     /// The oldest generation that is still accepted.
     pub accepted: u32,
@@ -37,14 +37,14 @@ pub struct Generations {
 pub struct Directory {
     /// Raised by each change.
     pub version: u64,
-    /// Where nodes are called. A node that is not here is where its identity says.
+    /// The nodes' RPC addresses. An unlisted node is at the address in the identity's map.
     pub nodes: BTreeMap<NodeId, SocketAddr>,
     /// Token generations, by the process name in the certificate. All certificates of an unlisted process are accepted.
     pub processes: BTreeMap<String, Generations>,
 }
 
 impl Directory {
-    /// The generations of a process.
+    /// The newest issued and the oldest accepted generation of a process's join token.
     #[must_use]
     pub fn generations(&self, process: &str) -> Generations {
         self.processes.get(process).copied().unwrap_or_default()
@@ -69,7 +69,7 @@ impl Directory {
     }
 }
 
-/// The name that tells a process's certificates of one generation from its others; none for the first generation.
+/// The extra name in a process's certificate that encodes its join token's generation; none for the first generation.
 pub(crate) fn generation_name(process: &str, generation: u32) -> Option<String> {
     (generation > 0).then(|| format!("{GENERATION}{generation}.{process}"))
 }
@@ -85,7 +85,7 @@ fn holder(certificate: &CertificateDer<'_>) -> Option<(String, u32)> {
     of_generation.or_else(|| names.first().map(|name| ((*name).to_owned(), 0)))
 }
 
-/// The directory as one process knows it. Cheap to clone.
+/// One process's cached copy of the directory of node addresses and revocations. Cheap to clone.
 #[derive(Clone)]
 pub struct KnownDirectory {
     known: Arc<watch::Sender<Directory>>,
@@ -153,7 +153,7 @@ impl KnownDirectory {
         self.known.borrow().clone()
     }
 
-    /// Where a node is called, if it has moved.
+    /// A node's current RPC address, if it has moved.
     pub(crate) fn address(&self, node: &NodeId) -> Option<SocketAddr> {
         self.known.borrow().nodes.get(node).copied()
     }

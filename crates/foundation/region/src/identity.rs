@@ -32,7 +32,7 @@ pub enum PeerRole {
     Node(NodeId),
     /// A gateway, by the name it was given.
     Gateway(String),
-    /// Another region. It may ask only what nodes offer to neighbours.
+    /// A linked region. It may call only the RPC methods that nodes expose to other regions.
     Neighbour(RegionName),
 }
 

@@ -1,7 +1,8 @@
-//! An authority for each resource, which signs the certificates that its engines show to a source.
+//! A certificate authority for each resource. It signs the client certificates that the resource's engines present to a
+//! replication source.
 //!
-//! All of a region's have the same key, which no engine gets. They differ in their names, and a certificate is valid only
-//! under the name that it gives as its issuer. So every node can make any resource's authority, and none is stored.
+//! All of a region's replication CAs share one private key, which no engine gets. They differ in their names, and a certificate
+//! is valid only under the name that it gives as its issuer. So every node can make any resource's authority, and none is stored.
 
 use rcgen::{ExtendedKeyUsagePurpose, KeyIdMethod, KeyPair};
 use sha2::{Digest, Sha256};
@@ -9,12 +10,12 @@ use sha2::{Digest, Sha256};
 use crate::ca::{CaError, CertificateAuthority, authority_params};
 use crate::engine_tls::{EngineIssuer, IssuedCertificate};
 
-/// The authority of one resource.
+/// The CA that signs one resource's replication client certificates.
 #[derive(Debug, Clone)]
 pub struct ReplicationAuthority(CertificateAuthority);
 
 impl ReplicationAuthority {
-    /// A key for a region's authorities, as PEM.
+    /// Generates the private key that all of a region's replication CAs share, as PEM.
     ///
     /// # Errors
     /// When no key can be made.
@@ -22,7 +23,7 @@ impl ReplicationAuthority {
         Ok(KeyPair::generate()?.serialize_pem())
     }
 
-    /// The authority of the resource with this id.
+    /// Derives the replication CA of the resource with this id.
     ///
     /// # Errors
     /// When the key cannot be read.
@@ -39,7 +40,7 @@ impl ReplicationAuthority {
         }))
     }
 
-    /// Its certificate, for the servers that admit the resource.
+    /// The CA's certificate, for the source servers that let this resource replicate from them.
     #[must_use]
     pub fn certificate_pem(&self) -> &str {
         self.0.certificate_pem()

@@ -1,4 +1,4 @@
-//! Calls between processes of a region, and of no region.
+//! Tests of RPCs between a region's processes, and from outsiders.
 
 // Tests may unwrap: a panic fails the test.
 #![allow(clippy::unwrap_used)]
@@ -180,7 +180,8 @@ fn an_identity_file_is_for_its_owner_alone() {
     assert_eq!(Identity::load(&path).unwrap().map, map);
 }
 
-/// A node, a caller of its region, and the node's address; the router's methods come on top of the usual ones.
+/// Starts a node with `router`'s methods besides the usual test methods. Returns its id, an RPC client of its region, and its
+/// address.
 async fn pair(router: Router) -> (NodeId, Caller, SocketAddr) {
     let (map, node) = region();
     let ca = CertificateAuthority::create(&map.region).unwrap();
@@ -361,7 +362,7 @@ async fn forward(to: SocketAddr, carried: Arc<AtomicUsize>) -> SocketAddr {
             let mut far = tokio::net::TcpStream::connect(to).await.unwrap();
             let carried = carried.clone();
             tokio::spawn(async move {
-                // Either side may end it.
+                // Either side may close the forwarded connection.
                 if let Ok((up, down)) = tokio::io::copy_bidirectional(&mut near, &mut far).await {
                     carried.fetch_add(usize::try_from(up + down).unwrap(), Ordering::SeqCst);
                 }

@@ -1,4 +1,4 @@
-//! How a service tells the front door what a call is, and which permissions it needs.
+//! How a service tells the gateway which operation a call is, and which permissions it needs.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

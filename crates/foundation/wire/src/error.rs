@@ -4,7 +4,7 @@ use http::StatusCode;
 
 use crate::query::QueryError;
 
-/// Why the front door refused a request. The codes and status are AWS's.
+/// Why the gateway's API listener refused a request. The codes and status are AWS's.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{code}: {message}")]
 pub struct FrontDoorError {

@@ -55,7 +55,8 @@ pub trait Operations: Copy + Send + Sync + 'static {
     }
 }
 
-/// Defines `Op`. A row has an operation's effect, its shown parameters and its hidden ones.
+/// Defines the enum `Op`. Each row has an operation's audit kind, the parameters whose values its audit record shows, and those
+/// that it omits.
 #[macro_export]
 macro_rules! operations {
     ($($name:ident: $effect:ident [$($shown:ident)*] [$($hidden:ident)*];)*) => {
@@ -84,7 +85,7 @@ macro_rules! operations {
     };
 }
 
-/// Defines the module `member`, with a constant for each name. A rule that misspells one does not compile.
+/// Defines the module `member`, with a constant for each request parameter's name. Code that misspells one does not compile.
 #[macro_export]
 macro_rules! member_names {
     ($($name:ident)*) => {

@@ -8,7 +8,8 @@ use crate::tags::read_tags;
 
 /// The parameters that name resources, each with the service's kind of resource.
 ///
-/// The first is the action's own resource, and stands for `*` where a request lacks it. An action without a resource has none.
+/// The first parameter of a rule names the action's own resource, and stands for `*` where a request lacks it. An action without
+/// a resource has none.
 pub type Rule<Kind> = Vec<(&'static str, Kind)>;
 
 /// The resources that a request names, with their kinds.

@@ -1,4 +1,4 @@
-//! The front of a service with the Query protocol: a call's action and region are found, its answer gets its envelope.
+//! The dispatcher of a Query protocol service: it finds a call's action and region, and wraps the result in its XML envelope.
 
 use std::collections::BTreeMap;
 use std::future::Future;

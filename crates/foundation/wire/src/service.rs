@@ -61,7 +61,7 @@ impl Clone for Decoded {
     }
 }
 
-/// The side that answers a call, where Quorate has a part of a service and another endpoint has the rest.
+/// Whether Quorate or an upstream endpoint answers a call, for a service that Quorate implements only in part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Side {
     /// Quorate answers the call.
@@ -92,7 +92,7 @@ pub trait Service: Send + Sync {
         false
     }
 
-    /// The side that answers a call. It is asked only where the service can be forwarded.
+    /// Whether Quorate or the upstream endpoint answers this call. Called only if the service can be forwarded.
     fn side(&self, _call: &Call) -> Side {
         Side::Here
     }
@@ -111,7 +111,8 @@ pub trait Service: Send + Sync {
     /// Answers one call.
     fn call(&self, call: Call) -> Answer<'_>;
 
-    /// Answers a call that needs a permission on a prefix. It must touch only the objects within the scope.
+    /// Answers a call that was authorized for an object prefix. It must touch only the objects that the caller's policy scope
+    /// allows.
     fn call_within(&self, call: Call, _scope: Scope) -> Answer<'_> {
         self.call(call)
     }

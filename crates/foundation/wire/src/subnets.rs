@@ -3,7 +3,7 @@
 use quorate_base::{Boxed, RegionName, ZoneName};
 
 const SUBNET_CHARS_MAX: usize = 255;
-/// The VPC of subnets that no other endpoint knows.
+/// The VPC id reported for subnets that the upstream EC2 endpoint does not know.
 pub const OWN_VPC: &str = "vpc-quorate";
 
 /// A subnet as EC2 describes it.
@@ -39,7 +39,7 @@ pub struct Placed {
 /// Gives each subnet the zone that it is known to have, or that its id ends with. The others get the zones in turn.
 ///
 /// # Errors
-/// The first id that is no subnet's, or is in a second VPC.
+/// The first id that is not a valid subnet id, or whose subnet is in another VPC than the others.
 pub fn spread(ids: &[&str], zones: &[ZoneName], known: &[Subnet]) -> Result<Placed, String> {
     let mut in_turn = zones.iter().cycle();
     let mut subnets = Vec::new();

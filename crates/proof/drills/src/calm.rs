@@ -26,7 +26,7 @@ pub use database::CalmDatabase;
 const PAUSE: Duration = Duration::from_millis(100);
 /// Interval for polling the leaders.
 const POLL_EVERY: Duration = Duration::from_millis(200);
-/// How late a sleep of this length ends tells how busy the machine is.
+/// The length of a test sleep. How late it wakes up shows how busy the machine is.
 const TICK: Duration = Duration::from_millis(20);
 /// The deadline for a failover after a zone is paused.
 const NOTICED_WITHIN: Duration = Duration::from_secs(10);
@@ -80,7 +80,7 @@ pub struct CalmVerdict {
 }
 
 impl CalmVerdict {
-    /// Whether the region stayed calm and still noticed the pause.
+    /// Whether there was no false failover or failed request, and the paused zone was still detected.
     #[must_use]
     pub fn is_kept(&self) -> bool {
         let all_answered = self.requests.values().all(|r| r.failed == 0 && r.done > 0);

@@ -1,5 +1,5 @@
-//! The DynamoDB drill: clients read and write a few keys and append to a ledger through the API, the zone of the leader
-//! is lost, and afterwards every answer that they had must fit into one order, and every acknowledged item be there.
+//! The DynamoDB drill: clients read and write a few keys and append uniquely keyed items (the ledger) through the API, the zone
+//! of the leader is lost, and afterwards the history must be linearizable, and every acknowledged item present.
 
 mod clients;
 mod report;
@@ -20,9 +20,9 @@ pub use table::{DrillTable, Freshness, Reply};
 use clients::Clients;
 use report::TableFaultTimes;
 
-/// Time between two attempts to read the ledger back.
+/// Backoff between attempts to read back the items that the clients appended.
 const READ_AGAIN: Duration = Duration::from_millis(500);
-/// How long reading the ledger back is tried.
+/// How long the drill keeps retrying to read back the items that the clients appended.
 const READ_WITHIN: Duration = Duration::from_secs(60);
 
 /// The DynamoDB drill's fault, load and duration.

@@ -19,7 +19,8 @@ pub enum Fault {
     KillEngine,
     /// Every process of the zone is stopped (SIGSTOP), and goes on when the fault is healed.
     PauseZone,
-    /// The node process that holds the primary is stopped; its engines run on until their guards end them.
+    /// The node process that holds the primary is stopped; its engines run on until their guard processes kill them when the
+    /// lease has expired.
     PauseNode,
 }
 

@@ -33,14 +33,15 @@ pub trait DrillRegions {
     fn promote(&self) -> impl Future<Output = anyhow::Result<()>>;
 }
 
-/// The cost of a lost region.
+/// The data loss and downtime that losing a region caused.
 #[derive(Debug, Serialize)]
 pub struct RegionVerdict {
     #[serde(flatten)]
     writes: LedgerVerdict,
     /// From the start of the first lost write to the last acknowledgement.
     lost_ms: u64,
-    /// Writes that are there, although they began after a lost one was acknowledged.
+    /// Writes that the replica has although they began after a lost write was acknowledged. Any such write means a gap in
+    /// replication.
     after_a_gap: usize,
     /// From the loss to the first write that the replica acknowledged.
     promoted_ms: u64,
@@ -138,7 +139,7 @@ pub async fn run_lost_region(
             let ledger = MysqlLedger::prepare(source.target).await?;
             (Arc::new(ledger.at(replica)), Arc::new(ledger))
         };
-    // Wait until the ledger's table has been replicated.
+    // Wait until the drill's table exists on the replica.
     read_back(promoted.as_ref()).await?;
     let config = WorkloadConfig {
         clients,

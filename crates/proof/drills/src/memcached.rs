@@ -1,4 +1,4 @@
-//! The ledger as keys on one node of Memcached, by its text protocol.
+//! A drill's test writes (its ledger) as keys on one node of Memcached, by its text protocol.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -20,12 +20,12 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct MemcachedLedger {
     node: SocketAddr,
     run: u32,
-    /// Memcached does not list its keys, so the ledger is read back by asking for each.
+    /// The ids of all attempted writes. Memcached cannot list its keys, so each is read back individually.
     attempted: Arc<Mutex<Vec<WriteId>>>,
 }
 
 impl MemcachedLedger {
-    /// Creates a ledger on a Memcached node. `run` must not have been used on that node before.
+    /// Creates a store for a drill's test writes on a Memcached node. `run` must not have been used on that node before.
     #[must_use]
     pub fn new(node: SocketAddr, run: u32) -> MemcachedLedger {
         MemcachedLedger {

@@ -95,7 +95,7 @@ pub async fn run_multi_az(
     result
 }
 
-/// The drill on an instance that is steady.
+/// Runs the drill on an instance that is serving, with its standby in sync.
 async fn drill_on(
     region: &dyn DrillRegion,
     faults: &dyn FaultTarget,

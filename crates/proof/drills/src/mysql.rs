@@ -1,4 +1,4 @@
-//! The ledger as a table of a MySQL or MariaDB instance, reached through its endpoint.
+//! A drill's test writes (its ledger) as a table of a MySQL or MariaDB instance, reached through its endpoint.
 //!
 //! A write is three round trips, as with PostgreSQL, so that it is known for each error whether the commit had been asked for.
 
@@ -39,7 +39,7 @@ impl MysqlLedger {
         }
     }
 
-    /// Makes the table, if it is not there, and a run of its own in it: rows of earlier runs do not count.
+    /// Creates the drill's table if it is missing, and starts a new run in it. Rows of earlier runs are ignored.
     ///
     /// # Errors
     /// When the database cannot be reached or refuses.

@@ -1,4 +1,4 @@
-//! The ledger as a table of a PostgreSQL instance, reached over TLS through its endpoint.
+//! A drill's test writes (its ledger) as a table of a PostgreSQL instance, reached over TLS through its endpoint.
 //!
 //! A write is three round trips, `BEGIN`, `INSERT`, `COMMIT`, so that it is known for each error whether the commit
 //! had been asked for.
@@ -95,7 +95,7 @@ impl PostgresLedger {
         }
     }
 
-    /// Makes the table, if it is not there, and a run of its own in it: rows of earlier runs do not count.
+    /// Creates the drill's table if it is missing, and starts a new run in it. Rows of earlier runs are ignored.
     ///
     /// # Errors
     /// When the database cannot be reached or refuses.
@@ -114,7 +114,8 @@ impl PostgresLedger {
         Ok(PostgresLedger { target, reads, run })
     }
 
-    /// As `prepare`, for a ledger that is read at `reads` while it is written. Ledgers that run side by side differ in `run`.
+    /// As `prepare`, but the rows are read from the database `reads` while they are written. Concurrent workloads need different
+    /// `run` ids.
     ///
     /// # Errors
     /// When the database cannot be reached or refuses.

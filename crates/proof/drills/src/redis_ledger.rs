@@ -1,4 +1,4 @@
-//! The ledger as one hash of Redis, which counts how often each write arrived.
+//! A drill's test writes (its ledger) as one hash of Redis, which counts how often each write arrived.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -21,21 +21,21 @@ const WAIT_MS: u64 = 1_000;
 /// Maximum keys to try when looking for one on each shard. That is plenty for a few shards.
 const KEYS_TRIED_MAX: usize = 200;
 
-/// A ledger in a group, with or without cluster mode.
+/// A store for a drill's test writes in a Redis replication group, with or without cluster mode.
 #[derive(Debug, Clone)]
 pub struct RedisLedger {
     /// The primary or configuration endpoint.
     pub writes: SocketAddr,
     /// The endpoint that readers use.
     pub reads: SocketAddr,
-    /// The key of the ledger's hash. It must be unused.
+    /// The key of the hash that holds the test writes. It must be unused.
     pub key: String,
     /// Whether a write counts as acknowledged only once `WAIT` says that a replica has it.
     pub waits: bool,
 }
 
 impl RedisLedger {
-    /// Creates one ledger like this on each shard of a cluster.
+    /// Creates a copy of this test write store for each shard of a cluster, with a key that the shard owns.
     ///
     /// # Errors
     /// When the cluster does not answer, or has fewer shards.

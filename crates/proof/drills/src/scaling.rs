@@ -108,7 +108,7 @@ pub async fn run_scaling(
 }
 
 impl ScalingVerdict {
-    /// 0 when both promises were kept, else 1.
+    /// 0 if no acknowledged write was lost and capacity followed the load, else 1.
     #[must_use]
     pub fn exit_status(&self) -> u8 {
         if self.lost == 0 && self.has_followed {

@@ -84,7 +84,7 @@ fn member(state: MemberState) -> Member {
     )
 }
 
-/// Adds and removes replicas until the world is calm. Returns one that is to stay.
+/// Adds and removes the global table's replicas until the fault phase ends. Returns a replica that remains a member.
 pub(crate) async fn rearrange(
     world: Arc<World>,
     mut home: Arc<Replica>,

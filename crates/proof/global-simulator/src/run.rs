@@ -1,4 +1,4 @@
-//! One seed: faults under load, then calm, then the verdict.
+//! Runs one seed: faults under load, then a fault-free period, then the checks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,9 +23,9 @@ const CALM: Duration = Duration::from_secs(25);
 /// The result of one seed's run.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Report {
-    /// Whether the regions hold the same, and the latest.
+    /// Whether all regions converged on the latest write of each key.
     pub convergence: ConvergenceVerdict,
-    /// Whether the answers of strong mode fit one order.
+    /// Whether the history of a strongly consistent table is linearizable.
     pub order: LinearizabilityVerdict,
     /// Writes of strong mode that a region's stream lacks, repeats or has out of order.
     pub streams: Vec<String>,
@@ -152,7 +152,8 @@ fn items_of(replica: &Replica, unfinished: &mut Vec<String>) -> Items {
             .expect("the store works")
             .found
             .len();
-        // Ignore the sweep's lag behind the horizon, which keeps advancing while any clock is ahead.
+        // Ignore how far the tombstone purge lags behind its cutoff time (the horizon), which keeps advancing while any clock is
+        // ahead.
         let mut swept = Sharing::clone(&sharing);
         swept.swept = swept.horizon;
         if left > 0 || swept.has_waste() || sharing.needed() < sharing.next {

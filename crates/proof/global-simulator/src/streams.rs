@@ -13,7 +13,7 @@ use crate::seat::Seat;
 /// The values that each key had, as one region's stream tells.
 type Stream = BTreeMap<String, Vec<u64>>;
 
-/// Has a table's first partition keep its changes.
+/// Enables the change stream on a table's first partition.
 pub(crate) fn open(seat: &Seat) {
     let tap = Tap {
         id: TapId(1),

@@ -23,7 +23,7 @@ const LATE_MS: u64 = 8_000;
 /// Which kind of global table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// Two or three regions, which come and go.
+    /// An eventually consistent table, with two or three regions that join and leave.
     Eventual,
     /// Three regions that agree on each write.
     Strong,

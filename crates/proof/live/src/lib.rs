@@ -1,4 +1,4 @@
-//! Drills and the proof on this machine's regions.
+//! Runs drills and `quorate prove` against this machine's regions.
 //!
 //! Owns how their resources are made and their faults done. Must not check the results: `quorate_drills` does.
 

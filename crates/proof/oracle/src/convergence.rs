@@ -1,4 +1,5 @@
-//! The promise of a global table: once writes have stopped and links are whole, all regions hold the same, and that is the latest write.
+//! The promise of a global table: once writes have stopped and links are restored, all regions converge on each key's latest
+//! write.
 //!
 //! A write is surely later than another if it replaced that one, if it began after it in the same region, or if it began after it
 //! by more than clocks differ. Between other writes either may win.

@@ -6,9 +6,9 @@
 //! 2. a write acknowledged at epoch `e` is in the state that the primary of every epoch above `e` began with,
 //!    whenever the acknowledgement came.
 //!
-//! The second allows an acknowledgement to come late: the answer of a primary that was replaced between the commit
-//! and the answer is right as long as its successor has the write. It forbids one of a write that the successor
-//! does not have, which is what a stale primary would give.
+//! The rule that later primaries hold every acknowledged write allows an acknowledgement to come late: the answer of a primary
+//! that was replaced between the commit and the answer is right as long as its successor has the write. It forbids one of a write
+//! that the successor does not have, which is what a stale primary would give.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,12 +42,12 @@ pub struct Beginning {
     pub holds: BTreeSet<WriteId>,
 }
 
-/// Acknowledgements and beginnings, in any order.
+/// Acknowledged writes, and each primary's initial state, in any order.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FencingHistory {
     /// Acknowledged writes.
     pub acknowledgements: Vec<Acknowledgement>,
-    /// Primaries' beginnings.
+    /// The state with which each primary began to lead.
     pub beginnings: Vec<Beginning>,
 }
 

@@ -17,7 +17,7 @@ pub struct Sighting {
 /// The result of the read freshness check.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct FreshnessVerdict {
-    /// First reads that were answered.
+    /// The number of sampled writes whose first read got a response.
     pub reads: u64,
     /// First reads that missed their write.
     pub stale: u64,

@@ -1,10 +1,9 @@
-//! The promise to readers and writers of one key: there is one order of all operations, in agreement with the order in
-//! which they were seen to happen, in which each answer is right.
+//! Checks linearizability for each key: some total order of its operations must respect real time and explain every response.
 //!
-//! The search is Wing and Gong's ("Testing and Verifying Concurrent Objects", 1993) with Lowe's memory of what was tried,
-//! for each key by itself. Every value is written by one operation at most, which makes unknown outcomes easy: a write
-//! that nobody answered for took effect before the first one who saw its value was answered; one that nobody saw can as
-//! well never have happened, because only another write can have followed it.
+//! The search is Wing and Gong's ("Testing and Verifying Concurrent Objects", 1993) with Lowe's memoization, for each key by
+//! itself. Every value is written by one operation at most, which makes unknown outcomes easy: a write that nobody answered for
+//! took effect before the first one who saw its value was answered; one that nobody saw can as well never have happened, because
+//! only another write can have followed it.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -228,7 +227,7 @@ enum Found {
     GivenUp,
 }
 
-/// A search through the orders of one key's steps.
+/// A backtracking search for a linearization of one key's operations.
 struct Search<'a> {
     steps: &'a [Step],
     taken: Vec<bool>,

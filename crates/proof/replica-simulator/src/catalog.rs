@@ -12,11 +12,11 @@ pub(crate) struct Placement {
     /// The end of the partition's original hash range, before any split.
     pub(crate) began_with_last: u64,
     pub(crate) voters: BTreeSet<usize>,
-    /// The voters, and who is to become one.
+    /// The nodes that hold a replica: the current voters, and any node that is being added.
     pub(crate) placed: BTreeSet<usize>,
     /// Nodes that were voters and are not any more: their votes and logs are gone.
     pub(crate) removed: BTreeSet<usize>,
-    /// Nodes that have been there from the beginning.
+    /// The nodes that have held a replica since the partition was created.
     pub(crate) founders: BTreeSet<usize>,
     pub(crate) first_voters: BTreeSet<usize>,
     pub(crate) preferred: usize,
@@ -53,7 +53,7 @@ impl Catalog {
         self.last_number
     }
 
-    /// A partition of all positions on these nodes.
+    /// Creates a partition that covers the whole hash range, on these nodes.
     pub(crate) fn create(&mut self, nodes: BTreeSet<usize>, preferred: usize) {
         let number = self.next_number();
         let placement = Placement {
@@ -72,7 +72,7 @@ impl Catalog {
         self.partitions.insert(number, placement);
     }
 
-    /// The partition of a position.
+    /// The partition that owns a hash position.
     pub(crate) fn locate(&self, position: u64) -> Option<(u64, &Placement)> {
         let mut all = self.partitions.iter();
         all.find(|(_, p)| p.range.contains(position))
@@ -89,7 +89,7 @@ impl Catalog {
         })
     }
 
-    /// A split is done: each half has its record.
+    /// Records a finished partition split, giving each half its own catalog record.
     pub(crate) fn publish(&mut self, left: u64, led_by: usize) {
         let Some(record) = self.partitions.get_mut(&left) else {
             return;
@@ -117,9 +117,9 @@ impl Catalog {
         self.partitions.insert(right, born);
     }
 
-    /// The nodes that may take a voter's place. Excludes a node that has another part of what the partition was: it cannot take
-    /// all of it in. Also excludes one that was removed, since its vote and its log are gone: a voter that has not heard of the
-    /// change still counts it, and the two could elect a leader that lacks what was committed since.
+    /// The nodes that may take a voter's place. Excludes a node that holds another part of the partition's original hash range,
+    /// which would overlap. Also excludes one that was removed, since its vote and its log are gone: a voter that has not heard
+    /// of the change still counts it, and the two could elect a leader that lacks what was committed since.
     pub(crate) fn spare(&self, number: u64, nodes: usize) -> Vec<usize> {
         let Some(own) = self.partitions.get(&number) else {
             return Vec::new();
@@ -135,7 +135,7 @@ impl Catalog {
             .collect()
     }
 
-    /// Whether nothing is under way.
+    /// Whether no split or membership change is in progress.
     pub(crate) fn is_settled(&self) -> bool {
         let settled = |p: &Placement| p.splitting.is_none() && !p.changing;
         self.partitions.values().all(settled)

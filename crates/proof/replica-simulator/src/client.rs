@@ -49,7 +49,7 @@ pub(crate) struct ClientHistory {
     pub(crate) at_work: u32,
 }
 
-/// A client's view of the world. Cheap to clone.
+/// The state that the simulated clients and controller share: network, catalog, history and leader hints. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Outside {
     pub(crate) stage: Stage,
@@ -131,7 +131,7 @@ impl Outside {
         self.catalog.lock().expect("no holder panics")
     }
 
-    /// Asks once, at the node that led last or at any.
+    /// Sends a request once, to the partition's last known leader or to a random replica.
     pub(crate) async fn ask_leader(
         &self,
         number: u64,
@@ -309,7 +309,7 @@ impl Outside {
         });
     }
 
-    /// Reads everything once all is calm.
+    /// Reads every key once the faults have ended.
     pub(crate) async fn read_all(self, seed: u64) {
         self.history().at_work += 1;
         let mut rng = ChaCha8Rng::seed_from_u64(seed);

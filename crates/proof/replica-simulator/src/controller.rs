@@ -1,4 +1,4 @@
-//! A model of DynamoDB's controller and leader duties: splits, and replacement of voters.
+//! A model of DynamoDB's control plane: splits, and replacement of voters.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use crate::client::{Outside, Tried};
 use crate::site::{Ask, Said};
 
-/// Partitions that one is split into at most.
+/// The most partitions that the simulated table is split into.
 const PARTITIONS_MAX: usize = 4;
 /// Pause between two tries of a step.
 const PAUSE: Duration = Duration::from_millis(150);
@@ -115,7 +115,7 @@ impl Outside {
         tokio::spawn(self.clone().drive(number, Ask::Change(number, voters), rng));
     }
 
-    /// Asks whoever leads until it is done.
+    /// Retries a split or a membership change at the partition's leader until it succeeds, then records it in the catalog.
     async fn drive(self, number: u64, ask: Ask, mut rng: ChaCha8Rng) {
         loop {
             let timeout = Duration::from_secs(8);

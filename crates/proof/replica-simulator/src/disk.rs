@@ -1,4 +1,4 @@
-//! A log's disk: what was not synced is lost in a crash, or not.
+//! The simulated disk of a Raft log. A crash may lose any unsynced writes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;

@@ -6,7 +6,7 @@ use crate::stage::Weather;
 use crate::world::World;
 
 impl World {
-    /// Breaks something when it is time to, and mends what was broken long enough.
+    /// Injects the next fault when it is due, and heals the faults that have expired.
     pub(crate) fn faults(&mut self, now_us: u64) {
         self.mend_cuts(now_us);
         if let Some((_, last)) = self.power_cut.take_if(|(at_us, _)| *at_us <= now_us) {
@@ -161,7 +161,7 @@ impl World {
         }
     }
 
-    /// Mends everything.
+    /// Heals all active faults.
     pub(crate) fn calm(&mut self) {
         self.stage.note("all is mended");
         self.next_fault_us = u64::MAX;

@@ -82,7 +82,7 @@ impl ItemsDisk {
         self.folder.join(format!("items-{copies}"))
     }
 
-    /// Opens what the last crash left.
+    /// Opens the item store in the state that survived the last crash.
     pub(crate) fn open(self: &Arc<Self>) -> io::Result<Arc<Items>> {
         let folder = self.next_folder();
         let image = self.image.lock().expect("no holder panics");

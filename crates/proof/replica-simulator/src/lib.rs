@@ -1,9 +1,9 @@
-//! Hosts of replicas as they are, in one thread and simulated time, by seed.
+//! Deterministic simulation of the real DynamoDB replica hosts, in one thread and simulated time, driven by a seed.
 //!
-//! A world is three to five nodes with the real `consensus::Host`, openraft, the real stores and the way of a write
-//! through `dynamodb::host`; clients with puts, conditional puts, counters and strong reads; a controller that splits
-//! partitions and puts other nodes in place of voters. The network, the clocks, the log's disks, what a crash leaves and
-//! all randomness come from the seed.
+//! A world is three to five nodes with the real `consensus::Host`, openraft, the real stores and the write path of
+//! `dynamodb::host`; clients with puts, conditional puts, counters and strong reads; a controller that splits partitions and puts
+//! other nodes in place of voters. The network, the clocks, the log's disks, what a crash leaves and all randomness come from the
+//! seed.
 //!
 //! ```text
 //!  step: messages that are due ─► each node runs 2 ms by its own clock ─► clients ─► what must never be seen ─► faults

@@ -33,7 +33,7 @@ pub enum Breach {
     Undead(String),
     /// An item is in two partitions, or in one whose range does not hold it.
     Misplaced(String),
-    /// A counter does not show what was added.
+    /// A counter's final value does not match its increments.
     Miscounted {
         /// The counter.
         key: String,

@@ -9,10 +9,10 @@ pub struct Rules {
     pub commits_early: bool,
     /// A store says that it is flushed and has kept nothing.
     pub flushes_lie: bool,
-    /// Clocks differ in rate by more than the leases allow for: a lease outlasts the promises under it.
+    /// Clocks differ in rate by more than the leases allow for: a leader's lease outlasts its followers' promises not to vote.
     pub clocks_apart: bool,
-    /// A replica that takes itself for the leader reads without a permit.
+    /// A replica that considers itself the leader serves reads without a lease or a quorum check.
     pub reads_without_permit: bool,
-    /// A machine leaves out a command now and then.
+    /// A state machine occasionally skips a command.
     pub commands_left_out: bool,
 }

@@ -1,4 +1,4 @@
-//! A whole run: faults for a while, then calm, then the checks.
+//! A whole run: faults for a while, then a fault-free period, then the checks.
 
 use std::io;
 

@@ -32,7 +32,7 @@ pub(crate) enum Ask {
     Get(u64, Item),
     Write(u64, Box<WriteOp>),
     Plan(u64),
-    /// Split at a position, with the right half's items and bytes, into this number.
+    /// Splits a partition. Holds the hash position to split at, the size of the right half, and that half's partition number.
     Split(u64, (u64, u64, u64), u64),
     Change(u64, BTreeSet<usize>),
     Elect(u64),
@@ -120,7 +120,7 @@ impl Site {
         replicas.iter().map(|(n, r)| (*n, r.clone())).collect()
     }
 
-    /// Keeps the replicas as the catalog says, as `PartitionHost::run` does.
+    /// Reconciles this node's replicas with the catalog, as `PartitionHost::run` does.
     pub(crate) async fn run(self: Arc<Self>, mut done: mpsc::UnboundedReceiver<SplitDone>) {
         loop {
             self.poll().await;
@@ -194,7 +194,7 @@ impl Site {
             && self.replica(left).is_none()
             && self.catalog().places(left, self.node)
         {
-            // The right half's content is unknown until the left half runs.
+            // After a split, the right half's content is unknown until the left half's replica is running.
             return Ok(());
         }
         let left = placement.split_off.and_then(|left| self.replica(left));
@@ -323,7 +323,7 @@ impl Site {
         }
     }
 
-    /// Answers a question from outside.
+    /// Handles a request from a simulated client or the controller.
     pub(crate) async fn serve(&self, question: &[u8]) -> Result<Vec<u8>, String> {
         let ask: Ask = postcard::from_bytes(question).map_err(|e| e.to_string())?;
         let said = self.answer(ask).await;

@@ -297,7 +297,7 @@ impl Stage {
         waiting
     }
 
-    /// Asks from outside, and waits a bounded time.
+    /// Sends a request as a simulated client or the controller, with a timeout.
     pub(crate) async fn ask_from_outside(
         &self,
         to: usize,

@@ -33,7 +33,7 @@ impl World {
         Some((applied, site.items.chain(number)))
     }
 
-    /// Whether nothing is under way any more and all replicas have the same.
+    /// Whether no split or membership change is in progress, and all replicas have converged.
     pub(crate) fn is_quiet(&self) -> bool {
         if !self.catalog.lock().expect("no holder panics").is_settled() {
             return false;

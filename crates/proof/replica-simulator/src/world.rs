@@ -23,7 +23,7 @@ use crate::rules::Rules;
 use crate::site::{Site, Wire};
 use crate::stage::{ASK, Message, Stage, node_id, voter};
 
-/// A step of the world.
+/// The simulated time that passes in one step.
 const STEP_US: u64 = 2_000;
 const CLIENTS: u32 = 5;
 
@@ -31,7 +31,7 @@ const CLIENTS: u32 = 5;
 pub(crate) struct Clocked {
     pub(crate) runtime: Runtime,
     base: Instant,
-    /// How much of its time has passed.
+    /// The time elapsed on this runtime's own clock.
     own_us: u64,
     /// The clock's rate, in thousandths of true simulated time.
     rate: u64,
@@ -63,7 +63,7 @@ impl Clocked {
         self.carry = whole % 1_000;
     }
 
-    /// Lets it run for a step of the world.
+    /// Runs this runtime's tasks for one simulation step.
     fn run(&mut self, world_us: u64) {
         self.pass(world_us);
         simulate_clock(self.base);

@@ -1,6 +1,6 @@
-//! Seeds for hosts as they are, and for each rule broken. `SEED=n cargo test -p quorate-replica-simulator one_seed --
-//! --nocapture` runs one; with `STORY=1` it tells what happened, with `TRACE=1` each message, with `RUST_LOG` what the
-//! hosts say. `SEEDS=n` runs more of them, `FROM=n` others.
+//! Runs simulation seeds against the real hosts, and with each safety rule broken on purpose. `SEED=n cargo test -p
+//! quorate-replica-simulator one_seed -- --nocapture` runs one; with `STORY=1` it tells what happened, with `TRACE=1` each
+//! message, with `RUST_LOG` what the hosts say. `SEEDS=n` runs more of them, `FROM=n` others.
 //!
 //! Each seed has a process of its own: see `randomness`.
 
@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 
 use quorate_replica_simulator::{Rules, run_seed};
 
-/// Seeds that each build runs.
+/// The number of seeds that a test run uses by default.
 const SEEDS_DEFAULT: u64 = 40;
 /// Within how many seeds a broken rule must be seen.
 const BROKEN_SEEDS_MAX: u64 = 60;
@@ -29,7 +29,7 @@ fn rules(broken: &str) -> Rules {
     }
 }
 
-/// The run of `SEED`, with the rule `BROKEN` broken: what the processes of the other tests do.
+/// Runs the seed in the variable `SEED`, breaking the rule named in `BROKEN`. The other tests run this in child processes.
 #[test]
 fn one_seed() {
     let seed = number("SEED").unwrap_or(1);

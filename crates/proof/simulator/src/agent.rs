@@ -1,4 +1,4 @@
-//! A node's agent: facts, the product's decisions, and which effects a step is made of.
+//! A model of a node's agent: it gathers facts, calls the product's decision functions, and breaks each step into atomic effects.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::engine::{Exit, SyncName};
 use crate::record::{Database, ID, database, index_of, node_id};
 use crate::world::{Event, World};
 
-/// Times of the agent, as in `rds::agent`.
+/// The agent's polling interval, as in `rds::agent`.
 const POLL_EVERY_MS: u64 = 500;
 const STANDBY_LOSS_MS: u64 = 1_500;
 /// Lag that counts as caught up, in writes.
@@ -266,7 +266,7 @@ impl World {
         self.keep_in_step(node, database)
     }
 
-    /// As `SyncWatch::see` and `Member::keep_in_step`.
+    /// Decides whether the primary starts or stops waiting for its standby. Models `SyncWatch::see` and `Member::keep_in_step`.
     fn keep_in_step(&mut self, node: usize, database: &Database) -> Vec<Effect> {
         let now = self.now;
         let rules = self.rules;
@@ -389,7 +389,7 @@ impl World {
     }
 }
 
-/// The database's own lineage at an epoch.
+/// Identifies the simulated database's replication history (its lineage) at an epoch.
 fn own(epoch: Epoch) -> Lineage {
     Lineage {
         resource_id: ID.to_owned(),

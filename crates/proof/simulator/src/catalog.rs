@@ -9,7 +9,7 @@ use crate::node::{Leading, Local};
 use crate::record::{Database, ID, NODES, database};
 use crate::world::{Event, Proposal, World};
 
-/// How long voters bear a leader that does not answer.
+/// How long voters wait for a silent leader before they elect another.
 const ELECTION_TIMEOUT_MS: u64 = 500;
 
 /// The catalog's committed state and its leadership.
@@ -98,7 +98,7 @@ impl World {
         self.observed.origin + std::time::Duration::from_millis(at.0)
     }
 
-    /// A proposal reaches the catalog: it is made, made late, or never.
+    /// Delivers a proposal to the catalog, which commits it at once, late, or never.
     pub(crate) fn propose(&mut self, proposal: Proposal) {
         let from = proposal.from;
         let Some(leader) = self.leader().filter(|leader| self.linked(from, *leader)) else {

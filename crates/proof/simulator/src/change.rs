@@ -1,4 +1,4 @@
-//! Changes that an agent makes to the record: read the newest, write on the condition that it still is.
+//! An agent's updates of the database's catalog record: it reads the latest version, and writes with compare-and-set.
 
 use std::net::SocketAddr;
 
@@ -81,7 +81,7 @@ impl World {
         self.nodes[node].agent.turn
     }
 
-    /// The present effect is done.
+    /// Completes the agent's current effect, and schedules the next one.
     fn proceed(&mut self, node: usize) {
         let turn = self.next_turn(node);
         if self.nodes[node].agent.queue.pop_front() == Some(Effect::Change(Change::RolledBack)) {

@@ -1,4 +1,5 @@
-//! The controller beside a leader, or beside one that believes to lead: the product's decisions on what it sees.
+//! A model of the controller, which runs on a voter that leads the catalog or believes so. It applies the product's decisions to
+//! its view.
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{Stored, Txn};
@@ -14,7 +15,7 @@ use crate::world::{Event, Proposal, World};
 const POLL_EVERY_MS: u64 = 200;
 /// How long a standby's zone may stay away before another zone gets the standby.
 const REPLACE_AFTER_MS: u64 = 6_000;
-/// How long a decision may be on its way.
+/// Timeout for committing a controller's decision to the catalog.
 const COMMIT_TIMEOUT_MS: u64 = 1_500;
 
 impl World {

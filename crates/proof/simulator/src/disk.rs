@@ -11,7 +11,7 @@ pub(crate) struct Data {
     pub(crate) history: Vec<(u32, usize)>,
 }
 
-/// The marker of a copy, as `MemberMarker`.
+/// The marker file that records the state of a database copy. Models `MemberMarker`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Marker {
     pub(crate) incarnation: u32,
@@ -30,7 +30,7 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    /// Whether the copy is whole and has something in it.
+    /// Whether the disk holds a complete database copy with data.
     pub(crate) fn is_whole(&self) -> bool {
         let has_writes = |data: &Data| !data.log.is_empty();
         !self.half_rewound && self.data.as_ref().is_some_and(has_writes)

@@ -25,7 +25,7 @@ const RETRY_MS: u64 = 200;
 pub(crate) enum Effect {
     /// The agent does nothing for so long, as when its disk is slow.
     HeldUp(u64),
-    /// Brings the view up to what is committed.
+    /// Refreshes the agent's catalog view to the latest committed state.
     Newest,
     Change(Change),
     /// Goes on only while the latest catalog state says that this node leads at the epoch.
@@ -34,7 +34,7 @@ pub(crate) enum Effect {
     Leave,
     StopEngine,
     RemoveData,
-    /// Goes on only while the follower gets no stream.
+    /// Continues only if the follower is still not receiving a replication stream.
     CheckSilent,
     /// Replaces the present copy with the fresh one, which follows the primary of this epoch.
     TakeFresh(u64),
@@ -363,7 +363,7 @@ impl World {
         Ended::Next(self.pick(5, 100))
     }
 
-    /// Names the standby in the configuration; it takes effect asynchronously.
+    /// Sets the engine's synchronous standby. The change takes effect asynchronously, with a configuration reload.
     fn name(&mut self, node: usize, names: Option<SyncName>) {
         let delay = self.pick(1, 60);
         if let Some(engine) = self.nodes[node].engine.as_mut() {

@@ -7,7 +7,7 @@ use crate::node::Local;
 /// The synchronous standby that commits wait for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SyncName {
-    /// A standby that does not exist: the barrier's first half.
+    /// A nonexistent standby, which makes every commit wait. It is the first phase of the sync barrier.
     Nobody,
     /// The standby on this node.
     Standby(usize),
@@ -18,7 +18,7 @@ pub(crate) enum SyncName {
 pub(crate) enum Exit {
     /// The engine exited without being killed.
     Crashed,
-    /// Killed by its guard or its agent.
+    /// Killed by its lease watchdog (guard) or its agent.
     Killed,
 }
 
@@ -48,7 +48,7 @@ pub(crate) struct Engine {
     /// Writes that wait: position after the write, and the write.
     pub(crate) waiting: BTreeMap<usize, u64>,
     pub(crate) peers: BTreeMap<usize, Peer>,
-    /// The upstream node, with the connection and the upstream's run.
+    /// The node that this engine replicates from.
     pub(crate) upstream: Option<usize>,
     pub(crate) connection: Option<(u64, u64)>,
     pub(crate) heard_at: u64,

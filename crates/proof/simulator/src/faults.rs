@@ -86,7 +86,7 @@ impl World {
         }
     }
 
-    /// Ends the primary's engine in half of the worlds.
+    /// Crashes the primary's engine with a probability of one half.
     pub(crate) fn perhaps_crash_primary(&mut self) {
         let database = database(&self.region.store);
         let primary = database.and_then(|stored| stored.record.topology.primary);

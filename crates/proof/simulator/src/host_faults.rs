@@ -34,7 +34,7 @@ impl World {
         });
     }
 
-    /// The primary's host gets no more changes of the catalog, while its renewals pass.
+    /// The primary's host stops receiving catalog changes, while its lease renewals still get through.
     pub(crate) fn stall_the_primarys_view(&mut self) {
         let Some(primary) =
             database(&self.region.store).and_then(|stored| stored.record.topology.primary)

@@ -1,4 +1,4 @@
-//! Deterministic worlds for the pure cores, by seed.
+//! Deterministic, seeded simulation of RDS's pure failover and replication decisions.
 //!
 //! A world is three zones with a node each, a catalog whose leader moves, messages that are lost, late, repeated and reordered,
 //! and model engines with a log of writes. The decisions in it are those of the product: `decide_failover`, `decide_sync`,

@@ -61,7 +61,7 @@ pub(crate) struct Node {
     pub(crate) rate: u64,
     pub(crate) view: Store,
     pub(crate) is_view_stalled: bool,
-    /// The revision in the last answer to a renewal.
+    /// The catalog revision in the last reply to a lease renewal.
     pub(crate) renewed_at: Revision,
     /// Its disk was rolled back, and the catalog has not heard of that.
     pub(crate) has_older_disk: bool,
@@ -116,7 +116,7 @@ impl Node {
             .is_some_and(|until| self.local(now) < until)
     }
 
-    /// Gives the engine's guard the present end of the lease.
+    /// Passes the lease's current deadline to the engine's watchdog (guard).
     pub(crate) fn hand_on_lease(&mut self) {
         let until = self.lease_until.unwrap_or_default();
         if let Some(engine) = self.engine.as_mut().filter(|e| e.fenced) {

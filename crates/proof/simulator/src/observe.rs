@@ -22,7 +22,7 @@ const WRONG_FOR_MS: u64 = 5_000;
 /// A promise that was broken.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Breach {
-    /// The ledger of the last primary does not hold what was acknowledged.
+    /// The final primary's data does not match the acknowledged writes.
     Ledger(LedgerVerdict),
     /// Epoch fencing was violated.
     Fencing(FencingBreach),
@@ -75,7 +75,7 @@ pub(crate) struct Observed {
     attempts: BTreeMap<WriteId, Attempt>,
     acknowledged: BTreeSet<WriteId>,
     fencing: FencingHistory,
-    /// Nodes with the numbers of the copies that they made afresh.
+    /// The node and incarnation number of every database copy that was created from scratch.
     lives: BTreeSet<(usize, u32)>,
     next: u64,
 }

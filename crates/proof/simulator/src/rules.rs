@@ -7,11 +7,11 @@ pub struct Rules {
     pub waits_late: bool,
     /// The database is a Multi-AZ DB cluster, with a second standby.
     pub two_standbys: bool,
-    /// At the end a disk is rolled back, and a host is half dead.
+    /// At the end of the run, one disk is rolled back, and one host stops receiving catalog changes.
     pub host_faults: bool,
     /// A node does not compare its disk with the catalog.
     pub trust_older_disks: bool,
-    /// A node renews its session although its view has not reached the last answer.
+    /// A node renews its lease although its catalog view is behind the revision of the previous renewal.
     pub renew_without_view: bool,
     /// A primary whose first commits skip synchronous replication starts while its standby still counts as in sync.
     pub trust_first_commits: bool,
@@ -19,11 +19,11 @@ pub struct Rules {
     pub promote_unsynced: bool,
     /// The primary stops waiting before the catalog says that the standby is not in sync.
     pub stop_before_declaring: bool,
-    /// The standby is declared in sync without the barrier.
+    /// The standby is declared in sync without first proving that every commit waits for it (the sync barrier).
     pub no_barrier: bool,
-    /// No engine ends with its node's lease.
+    /// Engines are not killed when their node's lease expires.
     pub no_fence: bool,
-    /// A declaration whose outcome is unknown counts as not made.
+    /// A catalog write that declares the standby in sync is assumed to have failed if its outcome is unknown.
     pub forget_unknown_declaration: bool,
     /// A leader starts after reading the catalog, without a write that outdates those of its node's earlier incarnation.
     pub start_without_claim: bool,

@@ -1,4 +1,4 @@
-//! A whole run: faults for a while, then calm, then a time without the standby, then the checks.
+//! A whole run: faults for a while, then a fault-free period, then a time without the standby, then the checks.
 
 use quorate_rds::model::{MemberState, Topology};
 

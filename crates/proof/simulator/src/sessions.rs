@@ -75,7 +75,7 @@ impl World {
         self.wind_guard(node);
     }
 
-    /// Sets the guard's timer to the engine's deadline.
+    /// Arms the watchdog (guard) timer that kills the engine when its node's lease expires.
     pub(crate) fn wind_guard(&mut self, node: usize) {
         let Some(engine) = self.nodes[node].engine.as_ref().filter(|e| e.fenced) else {
             return;

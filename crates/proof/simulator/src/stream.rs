@@ -189,7 +189,7 @@ impl World {
         }
     }
 
-    /// A reload takes effect.
+    /// Applies a configuration reload, which changes the engine's synchronous standby.
     pub(crate) fn reload(&mut self, node: usize, run: u64, names: Option<SyncName>) {
         let Some(engine) = self.nodes[node].engine.as_mut().filter(|e| e.run == run) else {
             return;

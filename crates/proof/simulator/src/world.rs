@@ -21,7 +21,7 @@ pub(crate) struct Proposal {
     pub(crate) from: usize,
     pub(crate) life: u32,
     pub(crate) txn: Txn,
-    /// The response's recipient: the agent's turn; none for the controller.
+    /// The agent's request counter, by which it ignores stale replies. None if the controller made the proposal.
     pub(crate) turn: Option<u64>,
     /// The Raft term in which the proposal must be made, if that matters.
     pub(crate) term: Option<u64>,
@@ -36,11 +36,11 @@ pub(crate) enum Event {
     Poll(usize, u64),
     /// The agent carries out its next effect.
     Act(usize, u64),
-    /// The agent has waited long enough.
+    /// The agent's wait for a reply times out.
     GiveUp(usize, u64),
-    /// A read barrier's answer: the catalog as it was.
+    /// The reply to a linearizable catalog read, with the state that was read.
     Newest(usize, u64, Store),
-    /// A read barrier's question reaches the leader.
+    /// A linearizable catalog read reaches the leader.
     AskNewest(usize, u32, u64),
     /// A proposal reaches the catalog.
     Propose(Proposal),
@@ -57,23 +57,23 @@ pub(crate) enum Event {
     /// The leader confirms a renewal with its quorum: the renewal's fields, the time of receipt by the leader's clock, and the
     /// term.
     Confirm(usize, u32, Local, usize, Local, u64),
-    /// The leader's answer: when the renewal was sent, and the catalog that the view must reach.
+    /// The leader's reply to a lease renewal: when the renewal was sent, and the catalog that the view must reach.
     Renewed(usize, Local, Store),
     /// The controller beside a leader polls.
     Control(usize),
     /// Voters check whether the leader still leads.
     Election,
-    /// Followers connect, upstreams send.
+    /// A node's engine runs one replication round: it connects to its upstream, and sends log to its followers.
     Stream(usize),
     /// A follower's request reaches its upstream: from, its run, to, connection.
     Connect(usize, u64, usize, u64),
-    /// A log's part: from, to, connection, position, writes, timelines.
+    /// A chunk of replicated log arrives: from, to, connection, position, writes, timelines.
     Log(usize, usize, u64, usize, Vec<u64>, Vec<(u32, usize)>),
     /// A follower has flushed: from, to, connection, position.
     Flushed(usize, usize, u64, usize),
-    /// A guard's timer: node and run.
+    /// The timer of an engine's lease watchdog (guard) fires. Holds the node and the engine's run id.
     Guard(usize, u64),
-    /// A reload takes effect: node, run, what it names.
+    /// A configuration reload takes effect. Holds the node, the engine's run id, and the new synchronous standby.
     Reload(usize, u64, Option<SyncName>),
     /// A primary that was wrongly considered dead has had time to hear of its successor's epoch.
     Outlived(usize, u64),
@@ -140,7 +140,7 @@ pub(crate) struct World {
     /// Whether faults are being injected.
     pub(crate) faulty: bool,
     pub(crate) observed: Observed,
-    /// Numbers for runs of engines and connections.
+    /// A counter that supplies unique ids for engine runs and connections.
     pub(crate) serial: u64,
     queue: BinaryHeap<Reverse<(u64, u64)>>,
     events: BTreeMap<(u64, u64), Event>,

@@ -1,9 +1,9 @@
-//! Seeds for the rules as they are, and for each rule broken. `SEED=n cargo test -p quorate-simulator one_seed --
-//! --nocapture` tells the story of one; `SEEDS=n` runs more of them, `FROM=n` others.
+//! Runs simulation seeds with all safety rules kept, and with each one broken on purpose. `SEED=n cargo test -p quorate-simulator
+//! one_seed -- --nocapture` prints the event log of one; `SEEDS=n` runs more of them, `FROM=n` others.
 
 use quorate_simulator::{Breach, Ran, Rules, run_seed};
 
-/// Seeds that each build runs.
+/// The number of seeds that a test run uses by default.
 const SEEDS_DEFAULT: u64 = 300;
 /// Within how many seeds a broken rule must be seen.
 const BROKEN_SEEDS_MAX: u64 = 1_500;

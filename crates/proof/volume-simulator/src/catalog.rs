@@ -27,7 +27,7 @@ impl Catalog {
         (self.epoch, self.groups.clone())
     }
 
-    /// The volume grows by a group.
+    /// Adds a protection group to the volume.
     pub(crate) fn grow(&mut self) -> GroupIndex {
         let index = GroupIndex(self.groups.len() as u32);
         self.groups.insert(index, Membership::first());

@@ -8,7 +8,7 @@ use crate::message::Place;
 use crate::stage::Damage;
 use crate::world::{Event, World};
 
-/// Copies of each set of a group that may be lost with their disks at a time.
+/// The most copies in each set of six of a protection group that may have lost their disks at the same time.
 const LOST_MAX: usize = 2;
 
 impl World {

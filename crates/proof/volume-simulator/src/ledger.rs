@@ -26,9 +26,9 @@ pub(crate) struct Ledger {
     /// Every record, by its LSN. No LSN is given out twice.
     pub(crate) made: BTreeMap<Lsn, Made>,
     by_page: BTreeMap<PageId, Vec<Lsn>>,
-    /// The history that each recovery decided on.
+    /// The list of log truncation points that each recovery decided on, by epoch.
     pub(crate) decided: BTreeMap<VolumeEpoch, CutHistory>,
-    /// The histories of the recoveries that finished, and whose writers could write.
+    /// The log truncation points of the recoveries that finished, and whose writers could write.
     pub(crate) finished: BTreeMap<VolumeEpoch, CutHistory>,
     /// Each writer's last acknowledgement.
     pub(crate) acknowledged: BTreeMap<VolumeEpoch, Lsn>,

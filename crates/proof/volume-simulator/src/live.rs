@@ -1,4 +1,4 @@
-//! One copy as a running node has it: the segment as it is, and a store of records and pages in memory.
+//! One copy of a protection group on a running node: the real `Segment`, with an in-memory store of records and pages.
 
 use std::collections::BTreeMap;
 
@@ -168,7 +168,7 @@ impl Live {
         };
         if let Some((base, pages)) = followers.pages.filter(is_of_use) {
             if !rules.without_page_holders {
-                // A crash may cut the filling short here.
+                // A crash here may interrupt the copy's refill from a peer.
                 entries.push(self.clear_pages(rules));
             }
             (self.is_log_only, self.pages) = (false, pages);

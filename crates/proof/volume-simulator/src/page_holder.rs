@@ -38,7 +38,7 @@ impl Node {
         }
     }
 
-    /// The copy that answers when this one is asked for pages.
+    /// The copy that serves page reads for this one: itself, or the node's page-holding copy if this one keeps only log.
     pub(crate) fn page_holder(&self, place: Place) -> Place {
         match self.duty(place) {
             PagesDuty::RelyOn(page_holder) if self.copies[&place].is_log_only => Place {

@@ -148,7 +148,7 @@ impl Reader {
         if !is_quorum {
             return;
         }
-        // Copies of a membership that has gone may have missed what was written since.
+        // Give up if the membership has changed: its former copies may lack later writes.
         if poll.memberships != stage.catalog.groups {
             self.role = Role::Idle;
             return;
@@ -207,7 +207,7 @@ impl Reader {
     }
 }
 
-/// Asks every copy how far it is.
+/// Asks every copy for its complete LSN, to open a view.
 fn ask_all(view: u64, memberships: &BTreeMap<GroupIndex, Membership>, stage: &mut Stage) {
     for (group, membership) in memberships {
         for copy in membership.copies() {

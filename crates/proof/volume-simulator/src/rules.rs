@@ -11,7 +11,7 @@ pub struct Rules {
     pub writes_before_adoption: bool,
     /// A node's store keeps records that became void.
     pub keeps_void_records: bool,
-    /// A node's store does not write promises and histories down.
+    /// A node's store does not persist promised epochs and log truncation points.
     pub forgets_state: bool,
     /// Pages are persisted without the segment's state, which has the complete LSN.
     pub pages_without_state: bool,
@@ -19,7 +19,7 @@ pub struct Rules {
     pub settles_unfilled: bool,
     /// A page is read as of the volume's LSN instead of its group's last record.
     pub reads_above_tail: bool,
-    /// A writer that is not the last one any more uses groups that were added since.
+    /// A superseded writer uses protection groups that were added after it was replaced.
     pub uses_groups_of_others: bool,
     /// A view is made of answers that were given while a writer went on, without asking again.
     pub polls_once: bool,
@@ -27,7 +27,7 @@ pub struct Rules {
     pub shows_overruled: bool,
     /// Two copies of a group may lose synced records at the same time: more than the quorums bear.
     pub damages_two: bool,
-    /// A log-only copy takes the base LSN and VDL of its node's page-holding copy, but not that copy's history.
+    /// A log-only copy takes the base LSN and VDL of its node's page-holding copy, but not that copy's log truncation points.
     pub relies_without_history: bool,
     /// A log-only copy does not fetch the pages after its node's page-holding copy has left.
     pub stays_without_pages: bool,

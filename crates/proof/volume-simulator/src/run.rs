@@ -87,7 +87,7 @@ impl World {
         }
     }
 
-    /// The writer of the last epoch, when all that it wrote is acknowledged.
+    /// The latest epoch's writer, once all of its writes are acknowledged.
     fn writer(&self) -> Option<usize> {
         let is_writer = |host: &crate::host::Host| {
             host.is_last(&self.stage) && host.session().is_some_and(|s| s.is_done())

@@ -1,4 +1,4 @@
-//! Drives a `Writer`: makes units of page changes, sends records until they are complete, takes answers.
+//! Drives a `Writer`: generates atomic units of page changes, sends records until they are complete, and handles replies.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -16,7 +16,7 @@ use crate::stage::Stage;
 const WAITING_MAX: usize = 80;
 /// The most records in one retransmitted message.
 const RESENT_MAX: usize = 12;
-/// Units that a writer makes after the faults have ended.
+/// The number of atomic writes that a writer makes after the faults have ended.
 const QUIET_UNITS: u32 = 3;
 /// Copies of a group that may refuse before the writer considers itself fenced.
 const REFUSALS_MAX: usize = 2;
@@ -120,7 +120,7 @@ impl Session {
 
     fn write_unit(&mut self, stage: &mut Stage, ends: bool) {
         let pages = stage.pages_per_group * self.writer.groups().count() as u64;
-        // Some units go to the last group alone: that is where space was added.
+        // Some writes go only to the last protection group, where the volume most recently grew.
         let first = if stage.chance.percent(25) {
             pages - stage.pages_per_group
         } else {

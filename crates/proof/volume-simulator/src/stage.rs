@@ -1,4 +1,4 @@
-//! State shared by all actors of a world: the clock, randomness, the catalog, the ledger and the outbox.
+//! State shared by all actors of a world: the clock, randomness, the catalog, the run's ground truth and the outbox.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::rules::Rules;
 pub struct Counts {
     /// Recoveries that were begun.
     pub openings: u64,
-    /// Recoveries that fenced a write quorum and decided on a history.
+    /// Recoveries that fenced a write quorum and decided on a log truncation point.
     pub decided: u64,
     /// Recoveries that finished.
     pub recoveries: u64,
@@ -34,11 +34,11 @@ pub struct Counts {
     pub taken_back: u64,
     /// Records made.
     pub records: u64,
-    /// Rises of VDL.
+    /// The number of times that a writer's volume durable LSN (VDL) advanced.
     pub acknowledgements: u64,
     /// Records that a copy dropped because a recovery had cut them off.
     pub voided: u64,
-    /// Copies whose pages took the place of records.
+    /// The number of times that a copy coalesced log records into its pages.
     pub coalesced: u64,
     /// Answers of peers that brought pages beside records.
     pub copied: u64,
@@ -147,7 +147,7 @@ impl Stage {
         (0..self.groups).map(GroupIndex)
     }
 
-    /// Copies that the catalog counts and that are not lost.
+    /// A protection group's copies according to the catalog, except those that are lost.
     pub(crate) fn members(&self, group: GroupIndex) -> Vec<Place> {
         let copies = self.catalog.groups.get(&group).map(|m| m.copies());
         let places = copies.into_iter().flatten();

@@ -47,7 +47,7 @@ pub(crate) enum Event {
     Heal,
     /// Every node crashes.
     PowerFails,
-    /// The nodes that were cut off are back, others are cut off, and another host opens.
+    /// Heals the partitioned nodes, partitions others, and has another host open the volume as its writer.
     Swap {
         cut: BTreeSet<usize>,
         damaged: Vec<usize>,

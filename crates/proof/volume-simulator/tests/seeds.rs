@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use quorate_volume_simulator::{Breach, Counts, Ran, Rules, run_seed};
 
-/// Seeds that each build runs.
+/// The number of seeds that a test run uses by default.
 const SEEDS_DEFAULT: u64 = 300;
 
 fn number(name: &str) -> Option<u64> {

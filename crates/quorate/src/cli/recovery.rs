@@ -15,7 +15,7 @@ pub(crate) struct BackupsArgs {
     /// Read this archive, without a region: a folder, s3://BUCKET/PREFIX, or a configuration file that names it
     #[arg(long, value_name = "PLACE")]
     pub(crate) archive: Option<PathBuf>,
-    /// Only this history of the archive
+    /// Only this history (timeline) of the archive
     #[arg(long, value_name = "ID", requires = "archive")]
     pub(crate) history: Option<String>,
     /// That archive's archive.key, for encrypted backups [default: the data folder's]

@@ -52,7 +52,7 @@ impl SharedOptions {
         Ok(config)
     }
 
-    /// The same options, for a node's command line.
+    /// Formats these options as arguments for a child node's command line.
     pub(crate) fn words(&self) -> Vec<String> {
         let host = self
             .endpoint_host
@@ -66,7 +66,7 @@ impl SharedOptions {
     }
 }
 
-/// A program that serves the rest of AWS.
+/// An emulator that runs beside Quorate, and serves the AWS services that Quorate lacks.
 #[derive(Debug, Clone, Copy, ValueEnum)]
 pub(crate) enum Companion {
     /// moto's server, from the Python package `moto[server]`

@@ -114,7 +114,7 @@ fn install(layout: &Layout, way: Option<DnsWay>, server: SocketAddr) -> anyhow::
 }
 
 fn remove(layout: &Layout) -> anyhow::Result<()> {
-    // Remove this file first, so that the gateway stops writing names.
+    // Remove the record of the DNS setup first, so that the gateway stops rewriting the hosts file.
     let had = gone(&layout.resolution())?;
     remove_hosts(Path::new(HOSTS)).with_context(|| format!("cannot write {HOSTS}"))?;
     if gone(Path::new(RESOLVED))? {

@@ -48,7 +48,7 @@ fn show(finding: &Finding) {
     }
 }
 
-/// Prints the greeting of a `quorate up` that runs elsewhere, as under systemd.
+/// Prints the startup message of a `quorate up` that runs elsewhere, as under systemd.
 pub(crate) async fn greet(args: GreetArgs) -> anyhow::Result<()> {
     let config = Config::load(args.config.as_deref())?;
     let layout = args.data.layout()?;

@@ -77,7 +77,7 @@ pub(crate) async fn env(args: &EnvArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The client, its URL, and its bundle of authorities. Plain HTTP does without a bundle, as on a full disk.
+/// The API client, its URL, and its CA bundle. For plain HTTP the bundle is optional, as when a full disk prevents writing it.
 async fn settings(args: &EnvArgs) -> anyhow::Result<(ApiClient, String, Option<PathBuf>)> {
     let layout = args.data.layout()?;
     let (client, tls) = gateway_of(&layout, layout.pick_region(args.region.clone())?).await?;

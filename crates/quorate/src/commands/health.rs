@@ -14,7 +14,8 @@ use crate::table::say;
 
 const RESET_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Fails unless the API is ready. An image's health check cannot know which mode its container was given.
+/// Fails unless the API is ready. It also tries test mode's folder, since an image's health check cannot know its container's
+/// mode.
 pub(crate) async fn health(data: DataOption) -> anyhow::Result<()> {
     check_health(
         api_of(&data).or_else(|why| api_of(&DataOption { test: true, ..data }).map_err(|_| why))?,

@@ -73,7 +73,7 @@ pub(crate) async fn host(args: HostArgs) -> anyhow::Result<()> {
     tokio::try_join!(node, gateway, keys).map(drop)
 }
 
-/// Takes a token of `region renew`. False if standard input has none for this host.
+/// Installs a join token that `region renew` issued. False if standard input has none for this host.
 fn renew(layout: &Layout) -> anyhow::Result<bool> {
     if std::io::stdin().is_terminal() {
         return Ok(false);
@@ -108,7 +108,7 @@ pub(super) fn host_command(layout: &Layout, options: &str) -> String {
     }
 }
 
-/// Prints a line for each host but the first.
+/// Prints, for each host but the first, the command with which it joins the region.
 pub(super) fn print_invitations(layout: &Layout, inviter: &Inviter<'_>) -> anyhow::Result<()> {
     let command = host_command(layout, " --join");
     say("Paste one line on each other host. The lines are secrets.");

@@ -19,7 +19,7 @@ struct KeyRow {
     access_key_id: String,
     account: String,
     created_at: UnixMillis,
-    /// None for an administrator's key.
+    /// The IAM user that owns the key; none for an administrator's key.
     user: Option<String>,
 }
 

@@ -23,7 +23,7 @@ const WIDTH: usize = 120;
 /// The number of leading text columns; the rest are numeric.
 const WORDY: usize = 3;
 
-/// Runs the proof. Its exit status: 0 when every promise held, 1 when one broke, 2 when a row could not be run.
+/// Runs `quorate prove`. Its exit status: 0 when every promise held, 1 when one broke, 2 when a scenario could not be run.
 pub(crate) async fn prove(args: ProveArgs) -> ExitCode {
     ExitCode::from(run(&args).await.unwrap_or_else(|why| {
         complain(&why);

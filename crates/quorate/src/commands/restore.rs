@@ -1,4 +1,4 @@
-//! `restore`: lays regions out from their archive, runs their nodes until every resource is back, and says how it went.
+//! `restore`: recreates regions from their archive, runs their nodes until every resource is back, and says how it went.
 
 use std::time::{Duration, Instant};
 
@@ -25,7 +25,7 @@ const POLL_EVERY: Duration = Duration::from_millis(250);
 const TELL_EVERY: Duration = Duration::from_secs(10);
 /// The timeout for placing a restored resource on a node.
 const PLACING_MAX: Duration = Duration::from_secs(20);
-/// Names in one line of progress.
+/// The most resource names shown in one progress line.
 const NAMED_MAX: usize = 5;
 
 /// Restores the regions of an archive, or goes on with a restore that was interrupted.

@@ -52,7 +52,7 @@ pub(crate) async fn node(args: NodeArgs) -> anyhow::Result<()> {
     node::run(folder, added, config, stop).await
 }
 
-/// The folder of the token's node, and whether the token is new to it.
+/// Sets up the node that a join token is for. Returns its folder, and whether it had not used this token before.
 fn join_node(layout: &Layout, token: &Path) -> anyhow::Result<(PathBuf, bool)> {
     let identity = read_token(token)?;
     let PeerRole::Node(node) = &identity.role else {

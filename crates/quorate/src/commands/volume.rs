@@ -16,7 +16,7 @@ use quorate_views::status::{
 use crate::cli::{ShowArgs, VolumeArgs, VolumeCommand};
 use crate::table::{print_json, print_table, say};
 
-/// Shortest time between the two reports that a rate is made of.
+/// The minimum time between the two status reports from which a log's growth rate is computed.
 const RATE_OVER_MS: u64 = 1_000;
 /// The timeout for the second report. A writer's node reports several times a second, unless it is down.
 const RATE_WITHIN: Duration = Duration::from_secs(5);

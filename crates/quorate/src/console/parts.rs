@@ -16,7 +16,7 @@ use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
 use quorate_views::status::region_status;
 
-/// The keys of all parts that are kept fresh here begin with this.
+/// The key prefix of the sections of the console's state that this module refreshes.
 const LIVE: &str = "live/";
 const POLL_EVERY: Duration = Duration::from_millis(100);
 /// The minimum interval between refreshes when the catalog changes constantly.
@@ -25,7 +25,7 @@ const REST: Duration = Duration::from_millis(20);
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 const EVENTS_MAX: usize = 200;
 
-/// A guard that removes the parts from the board when refreshing stops.
+/// A guard that removes the live sections from the console's state when refreshing stops.
 struct Fresh<'a>(&'a Board);
 
 impl Drop for Fresh<'_> {
@@ -67,7 +67,8 @@ pub(super) async fn keep_fresh(
     loops.join_all().await;
 }
 
-/// Which nodes run, are paused or are down. Only `quorate up` knows: with a gateway alone the part is null.
+/// Publishes to the console which nodes are running, paused or down. Only `quorate up` knows that; a standalone gateway publishes
+/// null.
 async fn processes(layout: Layout, board: Board) {
     loop {
         let rows = ask_control(&layout, &ZoneAction::States).await;
@@ -84,7 +85,7 @@ async fn status(region: GatewayRegion, board: Board) {
         let asked = region_status(region.name(), &region.remote, None);
         let told = match tokio::time::timeout(SILENCE_MAX, asked).await {
             Ok(Ok(mut status)) => {
-                // This field changes on every poll, which would resend the whole part.
+                // Clear `silent_ms`: it changes on every poll, which would resend the whole status to browsers.
                 status
                     .nodes
                     .iter_mut()
@@ -116,7 +117,7 @@ async fn tables(region: GatewayRegion, board: Board) {
     }
 }
 
-/// Events and links, from the gateway's own view.
+/// Publishes a region's events and inter-region links to the console, from the gateway's catalog view.
 async fn records(region: GatewayRegion, board: Board) {
     let view = region.remote.catalog().view().clone();
     let mut changes = view.subscribe();

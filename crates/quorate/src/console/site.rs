@@ -1,4 +1,4 @@
-//! The console's site: the regions of one gateway.
+//! Connects the console to the regions of one gateway.
 
 use std::net::IpAddr;
 use std::path::PathBuf;

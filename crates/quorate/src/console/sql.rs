@@ -14,7 +14,7 @@ use quorate_wire::service::{Call, Service};
 
 use crate::data_api::LiveDirectory;
 
-/// The console's services: the gateway's, and one that the front door does not serve.
+/// The services that the console may call: the gateway's, plus an SQL query service that the public API does not expose.
 pub(crate) fn with_query_service(
     services: &[Arc<dyn Service>],
     directory: LiveDirectory,

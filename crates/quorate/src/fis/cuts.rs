@@ -1,4 +1,4 @@
-//! Cuts the links between regions for experiments. A link returns to its previous state once its last hold has ended.
+//! Cuts the links between regions for FIS experiments. A link returns to its previous state once the last experiment releases it.
 
 use std::collections::BTreeSet;
 
@@ -10,12 +10,12 @@ use quorate_fis::Trouble;
 
 use crate::fis::world::Reach;
 
-/// The experiments' holds that keep a link cut. The record changes in one transaction with the link. Id in the catalog: the
-/// link's.
+/// The FIS faults (holds) that keep an inter-region link cut. The record changes in one transaction with the link. Id in the
+/// catalog: the link's.
 #[derive(Clone, Serialize, Deserialize)]
 struct Cut {
     holds: BTreeSet<String>,
-    /// Whether somebody had cut the link by hand before the first hold.
+    /// Whether the link was already cut manually before any FIS experiment cut it.
     was_cut: bool,
 }
 
@@ -48,7 +48,7 @@ pub(super) async fn isolate(
     Ok(said)
 }
 
-/// Releases a hold on every link, even if one region does not respond.
+/// Ends one FIS fault's cut of every link, even if one region does not respond.
 pub(super) async fn rejoin(
     own: &Reach,
     others: &[RegionName],
@@ -62,7 +62,7 @@ pub(super) async fn rejoin(
     Ok(result?)
 }
 
-/// The links to the others, and back from those whose catalog this gateway reaches.
+/// The directed links from `own` to the other regions, and back from those that this gateway serves.
 fn ways<'a>(
     own: &'a Reach,
     others: &'a [RegionName],

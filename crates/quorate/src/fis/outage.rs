@@ -1,4 +1,4 @@
-//! The order that one replication group loses power in one zone. The zone's nodes carry it out (`power_switch`).
+//! Requests a simulated power outage of one cache replication group in one zone. The zone's nodes carry it out (`power_switch`).
 
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,7 @@ use crate::fis::world::Reach;
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(15);
 const ASK_EVERY: Duration = Duration::from_millis(30);
 
-/// A simulated power outage of one replication group in one zone. Id in the catalog: the hold's.
+/// A simulated power outage of one replication group in one zone. Id in the catalog: that of the FIS fault.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Outage {
     pub(super) group: String,

@@ -22,7 +22,7 @@ const FREEZE_EVERY: Duration = Duration::from_millis(500);
 /// If no gateway ends an outage, it ends this long after its planned duration.
 const OVERDUE_AFTER: Duration = Duration::from_secs(30);
 
-/// The outages of one node.
+/// Carries out simulated power outages of caches on one node.
 struct PowerSwitch {
     /// The folder of the node's cache members.
     caches: PathBuf,
@@ -119,7 +119,8 @@ impl PowerSwitch {
     }
 }
 
-/// The processes below this node's guards whose working folder starts with `members`. The guards run on: they enforce the lease.
+/// The engine processes whose working folder starts with `members`. Their supervising guard processes are excluded, since those
+/// must keep enforcing the lease.
 fn engines_in(members: &Path) -> Vec<i32> {
     let begins = members.as_os_str().as_encoded_bytes();
     let is_guard = |pid: &i32| {

@@ -13,7 +13,8 @@ const UNSETTLED: [&str; 3] = ["rebooting", "failing-over", "starting"];
 /// The age of the oldest waiting write, below which a region has caught up.
 const CAUGHT_UP_MS: u64 = 1_000;
 
-/// A DB instance, a cluster or a replication group. An instance of a cluster is seen as its cluster.
+/// Observes, for an FIS experiment, the state of a DB instance, a cluster or a replication group. An instance of a cluster is
+/// seen as its cluster.
 pub(super) async fn of_engines(
     own: &Reach,
     kind: Kind,
@@ -55,7 +56,8 @@ pub(super) async fn of_engines(
     }))
 }
 
-/// A global table. Each replication direction from a served region to another one counts as a copy.
+/// Observes the state of a global table for an FIS experiment. Each replication direction from a served region to another one
+/// counts as a copy.
 pub(super) async fn of_table(
     own: &Reach,
     served: &[Reach],

@@ -1,4 +1,4 @@
-//! A gateway's regions as the world of experiments.
+//! Gives FIS experiments access to a gateway's regions.
 
 use std::sync::Arc;
 

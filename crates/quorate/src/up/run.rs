@@ -79,7 +79,7 @@ fn configure(args: &UpArgs) -> anyhow::Result<Config> {
     let is_published = match args.publish {
         Publish::Yes => true,
         Publish::No => false,
-        // An operator who has chosen addresses keeps them.
+        // Do not publish automatically if the operator has configured an endpoint address other than loopback.
         Publish::Auto => config.endpoint_address.is_loopback() && has_own_network()?,
     };
     if is_published {

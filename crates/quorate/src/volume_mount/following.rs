@@ -1,4 +1,5 @@
-//! The steps of a reader's mount that follows the volume. Only PostgreSQL's readers do.
+//! The commands that move an Aurora reader's mount to newer views of the volume, or promote it. Only PostgreSQL's readers use
+//! them.
 
 use std::sync::{Arc, Weak};
 use std::time::Instant;
@@ -49,7 +50,7 @@ fn check_settled(reader: &FileSystem, volume: &FileSystem) -> anyhow::Result<()>
 type BlockingStep = fn(&Storage, &Follower) -> anyhow::Result<()>;
 
 impl Storage {
-    /// Executes a step and reports its result. A returned error ends the mount.
+    /// Executes one command of a reader's mount, and reports its result. A returned error ends the mount.
     pub(super) async fn take_step(
         self: Arc<Self>,
         number: u64,

@@ -22,7 +22,7 @@ use super::storage::Storage;
 const TELL_EVERY: Duration = Duration::from_millis(500);
 /// The interval between checks that the node is alive.
 const POLL_EVERY: Duration = Duration::from_millis(500);
-/// How long the end of a killed node may take to reach standard input.
+/// How long standard input may take to close after the parent node is killed.
 const END_WITHIN: Duration = Duration::from_secs(1);
 
 /// Runs the mount that the first line of standard input describes.

@@ -16,7 +16,7 @@ use quorate_volume_fs::{FileSystem, Follower, FsError, Ino, Overlay, SetAttribut
 use super::following::SHARING;
 use super::process::tell;
 
-/// The condition that a view without a writer waits for.
+/// The progress message while a reader opens the volume without a writer.
 const SURVEYED: &str = "waiting for three segments of each protection group to report their state";
 /// How long a view waits for its segments.
 pub(super) const VIEW_WITHIN: Duration = Duration::from_secs(20);
@@ -35,9 +35,10 @@ pub(super) struct State {
     pub(super) overlay: Weak<Overlay>,
     mounted: Option<Mounted>,
     pub(super) follower: Option<Arc<Follower>>,
-    /// The view to move onto, and the last write before it was opened.
+    /// The newer view of the volume that the reader will switch to, and the reader's last local write before that view was
+    /// opened.
     pub(super) next_view: Option<(FileSystem, Stamp)>,
-    /// The sealed volume's files, until they are replaced by the reader's.
+    /// The files of the volume that was opened for writing in a promotion, until the reader's files replace them.
     pub(super) sealed: Option<FileSystem>,
 }
 
@@ -55,7 +56,7 @@ impl Storage {
         self.state.lock().expect("no holder panics")
     }
 
-    /// Opens and mounts what the description asks for. Returns the LSN that the files are as of.
+    /// Opens and mounts the volume as the mount's specification says. Returns the LSN of the mounted state.
     pub(super) async fn open(self: &Arc<Self>) -> anyhow::Result<Lsn> {
         let storage = self.clone();
         let layout = self.spec.layout.clone();

@@ -54,22 +54,24 @@ pub enum MountMode {
         overlay: PathBuf,
         /// Whether there is no writer to catch up from, so that the view must include all acknowledged writes.
         alone: bool,
-        /// Whether the mount takes [`MountStep`]s: its engine keeps its files equal to the writer's, block by block.
+        /// Whether the mount can switch views and be promoted ([`MountStep`]s). That needs an engine that keeps its files equal
+        /// to the writer's, block by block.
         follows: bool,
     },
 }
 
-/// Every later line to a mount process.
+/// A command to a running mount process: any line of its input after the first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MountOrder {
     /// Segments were added or replaced.
     Layout(Layout),
-    /// A step, answered by [`MountNews::Done`] with the same number.
+    /// A command for a reader's mount, answered by [`MountNews::Done`] with the same number.
     Step(u64, MountStep),
 }
 
-/// A step of a reader's mount that follows the volume (`docs/design/aurora-readers.md`).
+/// A command that switches a reader's mount to a newer view of the volume, or advances its promotion
+/// (`docs/design/aurora-readers.md`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MountStep {
@@ -79,15 +81,15 @@ pub enum MountStep {
     MoveView,
     /// Open the volume for writing at an epoch that the catalog handed out for this mount. The files stay the reader's.
     Seal(VolumeEpoch, Layout),
-    /// Give the reader the rest of the sealed volume's log.
+    /// Give the reader the rest of the volume's WAL, after the old writer has been fenced.
     InheritLog,
     /// Make the reader's files the volume's. The engine has replayed all of the log.
     HandOver,
-    /// Serve the sealed volume's files in place of the reader's. No engine runs.
+    /// Serve the files of the volume that was opened for writing, in place of the reader's. No engine runs.
     Remount,
 }
 
-/// A line from a mount process.
+/// A message from a mount process to its agent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MountNews {
@@ -100,9 +102,9 @@ pub enum MountNews {
     },
     /// The volume's status, sent periodically by a writer.
     Status(VolumeStatus),
-    /// The size of a reader's overlay in bytes, sent periodically.
+    /// The size of a reader's locally written pages (its overlay) in bytes, sent periodically.
     Overlay(u64),
-    /// The result of the step with this number.
+    /// The result of the command with this sequence number.
     Done(u64, Result<(), String>),
     /// The mount has ended, and its process exits.
     Ended {

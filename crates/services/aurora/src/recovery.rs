@@ -168,7 +168,7 @@ impl Recoverable for Clusters {
                 .for_each(|group| keep_zone(group, zone));
         })?;
         let fate = |Stored { id, record, .. }: Stored<Cluster>| {
-            // Only a writer refills a volume.
+            // Lost segments are rebuilt only while the cluster has a running writer.
             let then = if record.desired == Desired::Running && !record.members.is_empty() {
                 "It serves once the other zones are back"
             } else {
@@ -339,7 +339,7 @@ fn latest(
     all.max_by_key(|(at, _)| *at)
 }
 
-/// Gives `record` its restore, and sets the lost volume's backups apart from those to come.
+/// Sets `record` up to be restored from its latest backup, and separates the lost volume's backups from future ones.
 fn begin_from_backup(
     catalog: &mut Draft,
     old: &Stored<Cluster>,

@@ -8,19 +8,19 @@ use crate::model::{Activity, Adjustment, Rule, Status, Steps, Suspension, Target
 
 /// Minutes in a row below the target before scaling in.
 pub(crate) const LOW_MINUTES: u64 = 15;
-/// The backoff after a failure, in AWS's seconds.
+/// The backoff after a failed scaling activity. It shrinks when tests shorten the minute.
 const AFTER_FAILURE_S: u32 = 300;
-/// After so long, another gateway takes on an activity that no service has accepted.
+/// The timeout after which another gateway takes over a scaling activity that is still pending.
 const TAKE_OVER_MS: u64 = 10_000;
 const UNFULFILLED_MS: u64 = 3_600_000;
 
-/// A resource as its service describes it.
+/// A scalable resource's current capacity and state, as its service reports them.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Capacity {
     pub(crate) present: u32,
     /// The part of the capacity that auto scaling must not remove.
     pub(crate) floor: u32,
-    /// Whether the service takes a change.
+    /// Whether the resource's state currently allows a capacity change.
     pub(crate) takes_changes: bool,
     /// Whether all of the present capacity is in service.
     pub(crate) is_ready: bool,
@@ -80,7 +80,8 @@ pub(crate) fn step(policy: &Steps, present: u32, breach: f64) -> Option<u32> {
     Some(wanted.clamp(0, u32::MAX.into()) as u32)
 }
 
-/// The change to begin, with its cause. `wishes` are the policies' capacities by their names: it grows if any wants, and shrinks if all do.
+/// Decides the next capacity change, with its cause. `wishes` holds each policy's desired capacity. It scales out if any policy
+/// wants to, and in only if all do.
 pub(crate) fn decide_change(
     target: &Target,
     capacity: Capacity,
@@ -138,7 +139,7 @@ pub(crate) fn decide_change(
     (moves && !waits && !is_suspended).then(|| (to, format!("policy {name} was triggered")))
 }
 
-/// The next status of an open activity. `Pending` means that this gateway should take it on.
+/// The next status of an unfinished scaling activity. `Pending` means that this gateway should claim it.
 pub(crate) fn decide_status(
     activity: &Activity,
     capacity: Capacity,

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use quorate_wire::frame::Refusal;
 use serde::{Deserialize, Serialize};
 
-/// The namespaces whose resources are here.
+/// The service namespaces that Quorate scales itself.
 pub(crate) const NAMESPACES: [&str; 3] = ["dynamodb", "elasticache", "rds"];
 
 /// One dimension of one resource.

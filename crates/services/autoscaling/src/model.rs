@@ -1,6 +1,7 @@
 //! The record of a scalable target.
 //!
-//! Invariant: only the newest activity can be in progress, and it names a capacity, not a step. So carrying it out twice changes nothing.
+//! Invariant: only the newest scaling activity can be in progress, and it names an absolute capacity, not an increment. So
+//! carrying it out twice changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -19,7 +19,7 @@ pub(crate) struct Resource {
     parts: Parts,
 }
 
-/// The facts that a change needs.
+/// The service-specific details needed to change a resource's capacity.
 enum Parts {
     Table {
         units: Value,
@@ -189,7 +189,7 @@ async fn group(client: &Client<'_>, of: &Scalable) -> Result<Resource, Refusal> 
 }
 
 impl Resource {
-    /// Asks the service for an activity's capacity.
+    /// Calls the resource's service to set the capacity that a scaling activity wants.
     pub(crate) async fn change(
         self,
         client: &Client<'_>,

@@ -108,7 +108,7 @@ async fn poll(
     }
 }
 
-/// Ends or begins an activity. True if this gateway is to carry it out.
+/// Finishes or begins a scaling activity. True if this gateway must execute it.
 async fn advance(
     region: &ScalingRegion,
     target: &mut Target,

@@ -111,7 +111,7 @@ mod tests {
                 .unwrap()
                 .as_second() as u64
         };
-        // A Saturday, on the eve of summer time.
+        // The Saturday before daylight saving time begins.
         let now = seconds("03-27T12:00");
         for (expression, expected) in [
             ("cron(0 9 * * ? *)", Some("03-28T07:00")),

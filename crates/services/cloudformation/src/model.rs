@@ -128,7 +128,7 @@ impl Stack {
         format!("{}/{}", self.id(), quorate_sdk::new_uuid())
     }
 
-    /// Its records of one kind.
+    /// The stack's catalog records of type `R`.
     pub(crate) fn records<R: Record>(&self, view: &View) -> Result<Vec<Stored<R>>, CatalogError> {
         Ok(view.table::<R>()?.with_prefix(self.id()).cloned().collect())
     }
@@ -210,7 +210,7 @@ pub(crate) struct Resource {
     /// The properties last applied. Null until the stack has created the resource.
     pub(crate) applied: Value,
     pub(crate) wanted: Value,
-    /// A step whose outcome is not known.
+    /// The API call that was sent for this resource, and whose outcome is not yet known.
     pub(crate) sent: Option<Step>,
 }
 

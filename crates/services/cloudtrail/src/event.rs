@@ -1,4 +1,4 @@
-//! One record. Source of the shape: "CloudTrail record contents" in the CloudTrail user guide.
+//! One audit record. Source of the shape: "CloudTrail record contents" in the CloudTrail user guide.
 
 use std::collections::BTreeSet;
 
@@ -44,7 +44,7 @@ impl Class {
 /// An audit record under construction. Every string from a client is truncated.
 #[derive(Debug, Clone)]
 pub struct Event {
-    /// Its class.
+    /// The record's class, which decides the space quota that it counts against.
     pub class: Class,
     pub(crate) body: Value,
 }
@@ -142,7 +142,7 @@ impl Event {
         self
     }
 
-    /// Names the resources.
+    /// Adds the ARNs of the resources in the call's required permissions to the audit record.
     #[must_use]
     pub fn on(mut self, needs: &[Need]) -> Event {
         let mut seen = BTreeSet::new();

@@ -22,7 +22,7 @@ use crate::event::{Class, Event};
 
 /// The retention period, as in CloudTrail's event history.
 pub(crate) const KEPT_MS: u64 = 90 * 24 * 3_600_000;
-/// Refusals cause at most one commit in this time.
+/// The batching interval for audit records of refused calls: they cause at most one commit in this time.
 const GATHER: Duration = Duration::from_secs(1);
 /// How long the response to a change waits for its audit record to commit.
 const COMMIT_WAIT: Duration = Duration::from_secs(2);

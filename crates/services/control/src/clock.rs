@@ -47,7 +47,8 @@ impl Reading {
     }
 }
 
-/// Decides what time it is. `heard` are the voters that answered, of `voters` in all; a voter hears itself.
+/// Decides the region's time from the voters' clock readings. `heard` are those that answered, out of `voters`, including this
+/// node if it votes.
 fn decide_time(own: Reading, heard: &[Reading], voters: usize) -> UnixMillis {
     let hosts = || heard.iter().map(|reading| reading.host);
     let has_majority =

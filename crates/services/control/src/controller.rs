@@ -24,8 +24,8 @@ use crate::view::View;
 /// The most commits in flight: the failovers of a zone do not wait for each other's round trips.
 const COMMITS_AT_ONCE: usize = 16;
 
-/// The next full pass waits this many times as long as the last one took: while all has been well for `CALM_AFTER`, and
-/// otherwise. So a large region costs little more than a small one.
+/// While all has been well for `CALM_AFTER`, the next full reconcile pass waits this many times as long as the last one took. So
+/// a large region costs little more than a small one.
 const CALM_FACTOR: u32 = 1_000;
 const BUSY_FACTOR: u32 = 20;
 const CALM_AFTER: Duration = Duration::from_secs(3);
@@ -66,8 +66,8 @@ pub trait Controller: Send {
     /// The longest interval until the next pass, if the last one found nothing to do and nothing changes.
     fn rest(&self) -> Duration;
 
-    /// The keys of the catalog, as for [`View::watch`], whose changes cannot wait. A controller whose passes are cheap needs
-    /// none.
+    /// The keys of the catalog, as for [`View::watch`], whose changes wake the controller at once. A controller whose passes are
+    /// cheap needs none.
     fn inputs(&self) -> Vec<String> {
         Vec::new()
     }

@@ -1,8 +1,8 @@
 //! Nodes whose processes have ended: known at once, without waiting for their sessions to run out.
 //!
 //! Each voter keeps a long-poll RPC open to every other node. When a process ends, its kernel closes its connections and refuses
-//! new ones. That is certain, and the node's engines end with it: their guards see to that. A node that is paused, hangs or is
-//! cut off closes nothing, and its session has to expire.
+//! new ones. That is certain, and the node's engines end with it: their guard processes kill them. A node that is paused, hangs
+//! or is cut off closes nothing, and its session has to expire.
 //!
 //! A network may refuse connections although the node is alive. So decisions after a detected death must be as safe as those
 //! after a live node's session expires: conditional on the record that was read, and fenced by epochs.

@@ -1,4 +1,4 @@
-//! The region's directory as a record, and how a process follows it.
+//! The catalog record of node addresses and certificate revocations (the directory), and how a process keeps its copy current.
 
 use std::net::IpAddr;
 
@@ -16,7 +16,7 @@ impl Record for Directory {
     const VERSION: u32 = 1;
 }
 
-/// Has a process learn each change of the directory, until the future is dropped.
+/// Keeps a process's directory of node addresses and revocations in sync with the catalog, until the future is dropped.
 pub async fn follow_directory(view: View, known: KnownDirectory) {
     let mut wakeup = view.watch(&[key_of::<Directory>(DIRECTORY_ID)]);
     loop {
@@ -35,8 +35,8 @@ pub async fn follow_directory(view: View, known: KnownDirectory) {
     }
 }
 
-/// The `configured` names of gateways, with the addresses of the hosts that have joined since. Those count only where each host
-/// runs a gateway, which shows in that this node's `own` address is among the names.
+/// The `configured` gateway names, plus the addresses of hosts that have joined since. Those are added only if this node's `own`
+/// address is configured, which implies that every host runs a gateway.
 ///
 /// # Errors
 /// When the directory cannot be read.

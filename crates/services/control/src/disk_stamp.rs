@@ -19,7 +19,7 @@ use crate::polling::next_tick;
 use crate::record::Record;
 use crate::txn::Txn;
 
-/// The interval for advancing the disk stamp. A rollback by less than this may go unnoticed here.
+/// The interval for incrementing the counter that detects disk rollbacks. A rollback by less than this may go unnoticed here.
 const ADVANCE_EVERY: Duration = Duration::from_secs(2);
 
 /// A node's counter for detecting a disk rollback. Id in the catalog: the node.
@@ -37,23 +37,23 @@ impl Record for DiskStamp {
 }
 
 impl DiskStamp {
-    /// Whether a disk with this stamp has all that was synced before `other`.
+    /// Whether a disk with this rollback counter (stamp) has all that was synced before `other`.
     #[must_use]
     pub fn covers(self, other: DiskStamp) -> bool {
         self.timeline == other.timeline && self.count >= other.count
     }
 }
 
-/// A detected rollback: the disk's stamp does not cover the catalog's.
+/// A detected disk rollback: the counter on disk does not cover the one in the catalog.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rollback {
-    /// The disk's stamp.
+    /// The rollback counter found on the disk.
     pub found: DiskStamp,
-    /// The stamp in the catalog.
+    /// The rollback counter recorded in the catalog.
     pub expected: DiskStamp,
 }
 
-/// Why a stamp was not checked or written.
+/// Why a node's disk rollback counter could not be checked or written.
 #[derive(Debug, thiserror::Error)]
 pub enum StampError {
     /// A catalog operation failed.
@@ -64,7 +64,7 @@ pub enum StampError {
     File(#[from] io::Error),
 }
 
-/// Writes a node's stamps.
+/// Advances a node's disk rollback counter, on disk and in the catalog.
 pub struct DiskStamper {
     file: PathBuf,
     node: NodeId,
@@ -73,8 +73,8 @@ pub struct DiskStamper {
 }
 
 impl DiskStamper {
-    /// Compares the folder with the catalog. Call it before any engine starts. After a rollback `mark` records which copies
-    /// are behind; it may be called again for the same one.
+    /// Detects a disk rollback, by comparing the folder's counter with the catalog's. Call it before any engine starts. After a
+    /// rollback `mark` records which copies are behind; it may be called again for the same one.
     ///
     /// # Errors
     /// [`StampError`]: call it again.
@@ -114,7 +114,7 @@ impl DiskStamper {
         self.stamp.timeline
     }
 
-    /// Advances the stamp whenever `is_needed` says so, until the future is dropped.
+    /// Advances the disk rollback counter whenever `is_needed` says so, until the future is dropped.
     pub async fn run(mut self, is_needed: impl Fn() -> bool) {
         loop {
             next_tick(ADVANCE_EVERY).await;
@@ -139,7 +139,7 @@ impl DiskStamper {
     }
 }
 
-/// Reads the disk stamp. A file that is missing or damaged proves nothing, and reads as the lowest stamp.
+/// Reads the disk's rollback counter (stamp). A file that is missing or damaged proves nothing, and reads as the lowest stamp.
 fn read(file: &Path) -> io::Result<DiskStamp> {
     match fs::read(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(DiskStamp::default()),

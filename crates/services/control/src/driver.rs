@@ -46,7 +46,7 @@ pub enum Progress {
     Gone,
 }
 
-/// A member that a node drives.
+/// A node's copy of a database or cache, which the agent's loop reconciles.
 pub trait Driven: Send + 'static {
     /// Why a step was not done.
     type Error: Display + Send;
@@ -114,7 +114,7 @@ async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: Canc
         if current != inputs {
             inputs = current;
             wakeup = view.watch(&inputs);
-            // A new input may have changed since the poll.
+            // Poll again: a newly watched catalog key may have changed since the last poll.
             wakeup.mark_changed();
         }
         tokio::select! {

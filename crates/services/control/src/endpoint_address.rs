@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
-/// A port, of the address that all endpoints share or of one that no other endpoint has on this port.
+/// An endpoint's listening address: a port on the gateway's shared IP address, or on a further one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "Written", into = "Written")]
 pub struct EndpointAddress {

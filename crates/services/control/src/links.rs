@@ -1,6 +1,6 @@
 //! Links to other regions, which can be cut and slowed. Must not know what flows over them.
 //!
-//! A region calls a neighbour with a token that the neighbour has made for it. So neither trusts the other's authority.
+//! A region calls a linked region with a token that this other region has issued. So neither trusts the other's CA.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -17,7 +17,7 @@ use quorate_region::{Identity, IdentityError, NodeInfo};
 
 use crate::{CatalogError, Mirror, NodeRecord, Record, Stored, View};
 
-/// The method that a node answers once it has a revision of the catalog.
+/// The RPC method that returns once the node's catalog view has reached a given revision.
 const SEEN: &str = "links.seen";
 /// The timeout for a node's reply, excluding the link's injected delay.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);

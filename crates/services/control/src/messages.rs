@@ -18,7 +18,7 @@ pub(crate) const SESSIONS: &str = "session.list";
 /// The beginning of the keys under which a node reports warnings.
 pub(crate) const WARNING: &str = "warning/";
 
-/// A node changes the value under this key with each report that cannot wait.
+/// The session report key whose value changes with each urgent report, so that the leader wakes its controllers.
 pub(crate) const URGENT: &str = "urgent";
 
 /// An answer that only the leader can give.

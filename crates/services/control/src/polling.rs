@@ -11,10 +11,10 @@ use tokio::time::{Instant, Sleep};
 
 use quorate_base::{NodeId, UnixMillis};
 
-/// A node with more members than this is crowded.
+/// A node with more database copies than this counts as crowded, and polls idle ones less often.
 const FEW_MEMBERS: usize = 8;
 const MANY_MEMBERS: usize = 20;
-/// How long an alert lasts: engines notice a loss a little later than their node.
+/// How long agents poll quickly after another node has failed. Engines notice the loss a little later than their node does.
 const ALERT_FOR: Duration = Duration::from_secs(2);
 
 /// Sleeps until the next multiple of `period`, when other polls wake too.
@@ -27,7 +27,7 @@ pub(crate) fn until_tick(now: UnixMillis, period: Duration) -> Duration {
     Duration::from_millis(period_ms - now.0 % period_ms)
 }
 
-/// Shared by all agents of a node. Cheap to clone.
+/// The polling rates and node failure alerts that all agents of a node share. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct Polling {
     /// Counts the node's members: each member's driver holds one receiver.
@@ -68,7 +68,7 @@ impl Polling {
             .send_modify(|alerts| alerts.extend([(node.clone(), Instant::now())]));
     }
 
-    /// Whether there is a recent alert about one of the nodes that `matters` picks.
+    /// Whether there is a recent failure alert about one of the nodes that `matters` picks.
     pub fn is_alert(&self, matters: impl Fn(&NodeId) -> bool) -> bool {
         self.alerts
             .borrow()
@@ -76,13 +76,13 @@ impl Polling {
             .any(|(node, at)| at.elapsed() < ALERT_FOR && matters(node))
     }
 
-    /// The time since the last alert about a node.
+    /// The time since the last failure alert about a node.
     #[must_use]
     pub fn alert_age(&self, node: &NodeId) -> Option<Duration> {
         self.alerts.borrow().get(node).map(Instant::elapsed)
     }
 
-    /// Waits for the next alert.
+    /// Waits for the next report that a node has exited, fallen silent or failed its health check.
     pub async fn alerted(&self) {
         self.alerts
             .subscribe()

@@ -55,10 +55,12 @@ pub trait Recoverable: Sync {
         catalog: &mut Draft,
     ) -> Result<Option<String>, CatalogError>;
 
-    /// Ends all backups that are being written, because another history may continue them. New ones begin by themselves.
+    /// Ends all backups that are being written, because the original region may still continue them. New ones begin by
+    /// themselves.
     fn fork(&self, catalog: &mut Draft, now: UnixMillis) -> Result<(), CatalogError>;
 
-    /// Stops offering what needs the `missing` objects of a backup that still grows, or of a log. New backups begin by themselves.
+    /// Withdraws the parts of an unfinished backup or archived log that need the `missing` objects. New backups begin
+    /// automatically.
     ///
     /// Returns the key of the backup's record, if that is now of no use and is to be set aside.
     fn lose(
@@ -72,7 +74,7 @@ pub trait Recoverable: Sync {
     /// Sets every resource up to be restored from its latest backup. Follows `fork`.
     fn restore(&self, catalog: &mut Draft, now: UnixMillis) -> Result<Vec<Fate>, CatalogError>;
 
-    /// Has every resource go on from its copies in one zone. All other nodes come back empty. Follows `fork`.
+    /// Recovers every resource from its copies in the one surviving zone. All other nodes come back empty. Follows `fork`.
     fn survive(
         &self,
         catalog: &mut Draft,
@@ -153,7 +155,7 @@ impl Fate {
     /// The source of a resource that had no backup.
     pub const EMPTY: &'static str = "EMPTY: it has no backup";
 
-    /// The fate of a resource that needs no backup, or has none.
+    /// The recovery plan for a resource that needs no backup, or has none.
     pub fn new(id: &str, source: impl Into<String>) -> Fate {
         Fate {
             id: id.to_owned(),

@@ -27,7 +27,7 @@ use crate::store::Outcome;
 use crate::txn::Txn;
 use crate::view::View;
 
-/// The leader's term, and for each node whether it is alive and the mark of its last urgent report.
+/// The leader's term, and for each node whether it is alive and a value that changes with each of its urgent reports.
 #[derive(Clone, PartialEq)]
 pub(crate) struct UrgentState {
     term: u64,
@@ -69,7 +69,7 @@ impl Replica {
     ) -> Boxed<'a, Result<Arc<Replica>, CatalogError>> {
         Box::pin(async move {
             let machine = Arc::new(CatalogMachine::default());
-            // Heartbeats must not queue behind pages and items.
+            // Give Raft its own connections, so that its heartbeats do not queue behind Aurora's pages and DynamoDB's items.
             let for_raft = Arc::new(caller.separate());
             let group = Group::open(own.id(), timing, folder, for_raft, machine.clone())
                 .await
@@ -220,7 +220,7 @@ impl Replica {
         sessions.sessions.iter().any(has_expired) && !others.is_empty() && !of_voters.any(is_heard)
     }
 
-    /// The part of the sessions whose changes cannot wait. None unless this voter leads.
+    /// The session state whose changes must wake the controllers at once. None unless this voter leads.
     fn urgent_state(&self) -> Option<UrgentState> {
         let leadership = self.group.leadership();
         let now = Instant::now();
@@ -266,7 +266,7 @@ impl Replica {
         self.urgent.subscribe()
     }
 
-    /// Waits for a renewal with changed reports.
+    /// Waits for a lease renewal in which a node's reports have changed.
     pub(crate) async fn reported(&self) {
         self.renewed.notified().await;
     }

@@ -85,7 +85,7 @@ impl SessionTable {
         self.unrefuted(node, ended).is_none() && now <= self.ends_at(node)
     }
 
-    /// The end of a node's process, unless it has renewed since.
+    /// When the node's process was seen to exit, unless the node has renewed its lease since.
     fn unrefuted(&self, node: &NodeId, ended: Option<Instant>) -> Option<Instant> {
         let renewed = self.renewed.get(node);
         ended.filter(|at| renewed.is_none_or(|(renewed, _)| *renewed < *at + ON_ITS_WAY))

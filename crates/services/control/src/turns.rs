@@ -31,7 +31,7 @@ pub enum Work {
     Trial,
 }
 
-/// The queue. Cheap to clone.
+/// A node's priority queue that limits concurrent heavy work, such as copies and snapshots. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Turns(Arc<Shared>);
 
@@ -49,7 +49,7 @@ struct Queue {
     turns: BTreeMap<(Work, u64), Option<Instant>>,
 }
 
-/// A place in the queue. Dropping it lets the next one go.
+/// A ticket in a node's heavy-work queue. Dropping it lets the next job run.
 #[derive(Debug)]
 pub struct Turn {
     turns: Turns,
@@ -86,7 +86,8 @@ impl Turns {
         }
     }
 
-    /// Keeps `held` in the queue for `work`, or leaves it if there is none. True if the caller may go ahead.
+    /// Keeps the ticket `held` in the heavy-work queue for `work`, or releases it if there is no work. True if the caller may go
+    /// ahead.
     ///
     /// Drivers use this instead of waiting, so that they still see a failover while they are queued.
     pub fn admits(&self, held: &mut Option<Turn>, work: Option<Work>) -> bool {

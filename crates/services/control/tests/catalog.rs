@@ -133,7 +133,7 @@ impl World {
         replica.route(&mut router);
         let server = RpcServer::bind(own.address, &identity).await.unwrap();
         let server = tokio::spawn(server.serve(router));
-        // A group is formed when all its voters have been there: this one must not wait for those that start later.
+        // Bootstrap in the background: forming the Raft group waits for all voters, including those that start later.
         let forms = replica.clone();
         let forming = tokio::spawn(async move { forms.form().await.unwrap() });
         self.running[at] = Some(Running {

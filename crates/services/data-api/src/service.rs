@@ -264,7 +264,7 @@ mod tests {
     use super::*;
     use crate::sessions::tests::scripted;
 
-    /// The steps that the engine got, and whether the transaction is still open.
+    /// Runs an operation on a mock session. Returns the commands that it got, and whether the transaction is still open.
     async fn outcome(operation: Operation, body: Value) -> (Vec<String>, bool) {
         let (sessions, held, transcript) = scripted();
         let request = || serde_json::from_value::<Request>(body.clone()).unwrap();

@@ -24,7 +24,7 @@ pub(crate) struct Login {
     pub(crate) database: Option<String>,
 }
 
-/// A step that returns no rows.
+/// A session control command, such as BEGIN or COMMIT, which returns no rows.
 #[derive(Clone, Copy)]
 pub(crate) enum Step {
     Begin,

@@ -50,7 +50,7 @@ pub(crate) struct Sessions {
 }
 
 impl Held {
-    /// Whether a step succeeds at once. A session that fails here is only not used again.
+    /// Whether a session control command succeeds within a short timeout. On failure the session is simply not reused.
     async fn passes(&mut self, step: Step) -> bool {
         timeout(STEP_TIMEOUT, self.session.step(step)).await == Ok(Ok(()))
     }
@@ -135,7 +135,7 @@ impl Sessions {
         })
     }
 
-    /// Keeps a session for the next call.
+    /// Returns a session to the pool for reuse.
     pub(crate) async fn release(&self, mut held: Held) {
         if held.opened.elapsed() < REUSED_FOR && held.passes(Step::Reset).await {
             held.used = Instant::now();

@@ -1,4 +1,4 @@
-//! Reads a stream into a sink. Must not know what the sink does.
+//! Reads a DynamoDB stream and delivers its records to a sink, such as Lambda or Kinesis. Must not know what the sink does.
 //!
 //! Invariants: a shard is read only after its parent's end, and a position is stored only after its records were delivered.
 
@@ -80,7 +80,7 @@ impl<'a> Feed<'a> {
         })
     }
 
-    /// Shows the outcome of the last attempt to the user.
+    /// Records the last delivery attempt's error, or clears it, for the API to report.
     pub(crate) fn report(&self, failure: Option<String>) {
         self.state.send_if_modified(|state| {
             std::mem::replace(&mut state.failure, failure) != state.failure
@@ -147,7 +147,7 @@ impl<'a> Feed<'a> {
                     readers.push(async move { self.insist(|| self.read_shard(&id, sink)).await });
                 }
             }
-            // Without a reader, the table is being created or its stream has ended.
+            // With no shard left to read, either the table is still being created, or its stream has ended.
             if readers.next().await.is_none() {
                 sleep(4 * IDLE_POLL).await;
             }

@@ -1,4 +1,4 @@
-//! The sink of an event source mapping.
+//! Delivers stream records to the Lambda function of an event source mapping.
 
 use std::time::Duration;
 

@@ -80,7 +80,7 @@ impl Record for Cursor {
     const VERSION: u32 = 1;
 }
 
-/// One region's exports, as jobs.
+/// The background jobs that run one region's log exports.
 #[allow(missing_docs, reason = "the fields have their types' names")]
 pub struct LogJobs<S> {
     pub catalog: Catalog,
@@ -89,7 +89,7 @@ pub struct LogJobs<S> {
     pub recorder: Recorder,
 }
 
-/// One job.
+/// One background job: a log export, or the cleanup after one.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LogJob<L> {
     Export(LogExport<L>),

@@ -1,4 +1,4 @@
-//! Mappings, and how far each feed has come.
+//! The records of event source mappings, and the checkpoints of stream deliveries to Lambda and Kinesis.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ pub(crate) const METRICS: &str = "Quorate/Delivery";
 pub(crate) struct Mapping {
     pub(crate) stream_arn: String,
     pub(crate) function_arn: String,
-    /// Its creator's access key, for test mode's tables per key.
+    /// The access key that created the mapping. Test mode needs it when each key has its own tables.
     pub(crate) access_key: String,
     /// The time of its creation for `LATEST`, and none for `TRIM_HORIZON`.
     pub(crate) since: Option<UnixMillis>,
@@ -44,7 +44,7 @@ pub(crate) enum Position {
     End,
 }
 
-/// A feed's position in each shard. Id in the catalog: a mapping's UUID, or a Kinesis destination's source.
+/// How far each shard of a stream has been delivered. Id in the catalog: a mapping's UUID, or a Kinesis destination's source.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Checkpoint {
     pub(crate) shards: BTreeMap<String, Position>,
@@ -56,7 +56,7 @@ impl Record for Checkpoint {
     const VERSION: u32 = 1;
 }
 
-/// Why a feed's last attempt failed, if it did.
+/// Why the last delivery to an event source mapping or Kinesis destination failed, if it did.
 #[must_use]
 pub fn last_failure(view: &View, feed: &str) -> Option<String> {
     view.read::<Checkpoint>(feed).map_or_else(

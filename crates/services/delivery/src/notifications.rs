@@ -1,7 +1,7 @@
 //! Publishes the events of the catalog to topics. Must not know what an event means.
 //!
-//! Invariant: a cursor passes an event only after its delivery. There is no lease, whose expiry would delay the news of a lost zone:
-//! a gateway claims one message at a time, and another takes a claim that does not move.
+//! Invariant: a cursor passes an event only after its delivery. There is no lease, whose expiry would delay the news of a lost
+//! zone: a gateway claims one message at a time, and another gateway takes over a stalled claim.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -46,7 +46,7 @@ pub type Published = (Revision, Vec<Message>);
 
 /// The source of the services' events, and the client that publishes them to topics.
 pub trait Publisher: Send + Sync + 'static {
-    /// The keys whose changes matter.
+    /// The catalog keys whose changes wake the event publisher.
     fn inputs(&self) -> Vec<String>;
 
     /// The active subscriptions.

@@ -1,4 +1,4 @@
-//! One region's feeds, as jobs.
+//! The background jobs that deliver one region's DynamoDB streams to Lambda functions and Kinesis.
 
 use std::collections::BTreeSet;
 
@@ -24,13 +24,13 @@ pub struct DeliveryRegion {
     pub destinations: fn(&View) -> Result<Vec<KinesisDestination>, CatalogError>,
 }
 
-/// One job.
+/// One background job of stream delivery.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Work {
-    /// A mapping, as of its last change.
+    /// Delivery for an event source mapping, identified by its UUID and the time of its last change.
     Function(String, UnixMillis),
     Kinesis(KinesisDestination),
-    /// The removal of a checkpoint whose feed is gone.
+    /// The removal of a checkpoint whose event source mapping or Kinesis destination is gone.
     Forget(String),
 }
 

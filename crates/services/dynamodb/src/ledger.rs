@@ -20,9 +20,9 @@ use crate::model::{
 };
 use crate::routing::Position;
 
-/// The ledger's name in the catalog: none that a user's table can have.
+/// The name of the internal table of transaction decisions. It is not a valid name for a user's table.
 pub(crate) const TABLE: &str = ":ledger";
-/// Its partition key.
+/// The ledger table's partition key attribute.
 pub(crate) const KEY: &str = "id";
 /// The TTL attribute of the ledger's items, in Unix seconds.
 pub(crate) const EXPIRES: &str = "expires";
@@ -35,14 +35,14 @@ const FINGERPRINT: &str = "fingerprint";
 /// The digest of the request's content. Records of older gateways have none.
 const CONTENT: &str = "content";
 
-/// How long after it began a coordinator may have a transaction committed.
+/// The deadline for a coordinator's commit, counted from the transaction's start.
 pub(crate) const COMMIT_WITHIN_MS: u64 = 60_000;
-/// How long an abort is kept. Clocks may differ by all but `COMMIT_WITHIN_MS` of it.
+/// How long an abort decision is kept. This minus `COMMIT_WITHIN_MS` is the tolerated clock skew.
 const ABORT_KEPT_S: u64 = 3_600;
 /// How long AWS keeps a `ClientRequestToken`.
 pub(crate) const TOKEN_KEPT_S: u64 = 600;
 
-/// A `ClientRequestToken` with what it is used for.
+/// A `ClientRequestToken`, with the digests of its request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RequestToken {
     /// The token.
@@ -69,7 +69,7 @@ pub(crate) fn is_internal(table: &str) -> bool {
     table.starts_with(':')
 }
 
-/// The ledger as the catalog has it.
+/// The catalog record of the ledger, the internal table of transaction decisions.
 pub(crate) fn record(number: TableNumber, now: UnixMillis) -> TableRecord {
     TableRecord {
         number,
@@ -114,7 +114,7 @@ fn schema() -> KeySchema {
     KeySchema::of((KEY, ScalarType::S), None)
 }
 
-/// Where the item of that id is.
+/// The hash position of the ledger table's item with this id.
 pub(crate) fn position(id: &str) -> Position {
     let encoded = schema()
         .encode(&key(id))
@@ -136,7 +136,7 @@ pub(crate) fn decision_id(txn: TxnId) -> String {
     format!("txn/{:032x}", txn.0)
 }
 
-/// The id of a token's record.
+/// The ledger table's item id for an idempotency token.
 pub(crate) fn token_id(token: &str) -> String {
     format!("token/{token}")
 }
@@ -198,7 +198,7 @@ pub(crate) fn forget(txn: TxnId) -> WriteOp {
     }
 }
 
-/// The part of a transaction that uses up its token.
+/// The extra write with which a transaction records its idempotency token as used.
 pub(crate) fn use_token(token: &RequestToken, now_s: u64) -> WriteOp {
     let mut item = key(&token_id(&token.token));
     for (name, digest) in [(FINGERPRINT, &token.bytes), (CONTENT, &token.content)] {

@@ -16,7 +16,7 @@ use quorate_dynamo_store::{
 
 use crate::model::{IndexNumber, PartitionNumber};
 
-/// The method that asks a replica.
+/// The RPC method for requests to a partition's replica.
 pub(crate) const PARTITION: &str = "dynamodb.partition";
 /// The method that asks a node about all its replicas.
 pub(crate) const CENSUS: &str = "dynamodb.census";
@@ -37,7 +37,7 @@ pub(crate) enum Seed {
 pub(crate) enum Freshness {
     /// Reads from the leader, and sees all earlier acknowledged writes.
     Strong,
-    /// Whatever the replica has.
+    /// Reads the replica's local state, which may be stale.
     Eventual,
 }
 
@@ -51,7 +51,7 @@ pub(crate) struct Question {
 /// A request to a replica.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Op {
-    /// One item.
+    /// Reads one item.
     Get {
         key: Item,
         projection: Option<Projection>,
@@ -62,7 +62,7 @@ pub(crate) enum Op {
         plan: QueryPlan,
         freshness: Freshness,
     },
-    /// A page of the partition.
+    /// Scans one page of the partition.
     Scan {
         plan: ScanPlan,
         freshness: Freshness,
@@ -77,13 +77,14 @@ pub(crate) enum Op {
         decision: Decision,
         position: u64,
     },
-    /// At the ledger: decide a transaction's outcome. The first request wins.
+    /// At the ledger table: decide a transaction's outcome. The first request wins.
     Decide {
         txn: TxnId,
         wanted: Decision,
         begun_ms: u64,
     },
-    /// Changes of a base partition for an index partition, behind those of earlier sources.
+    /// A base partition's updates for a GSI partition. Delayed batches from the pre-split sources in `fences` are refused from
+    /// then on.
     Index {
         fences: Vec<SourceId>,
         source: SourceId,
@@ -91,7 +92,7 @@ pub(crate) enum Op {
     },
     /// Report the replica's progress and size.
     Measure,
-    /// At the leader of a table's first partition: units of the table's throughput or of an index's.
+    /// At the leader of a table's first partition: draw capacity units from the table's or a GSI's token bucket.
     Draw {
         index: IndexNumber,
         side: Side,
@@ -105,11 +106,11 @@ pub(crate) enum Op {
     Load(Vec<WriteOp>),
     /// At the leader: a request from another region.
     Peer(MemberId, Box<Ask>),
-    /// At the leader of a position: what other regions still lack.
+    /// At the leader that owns this hash position: report the cross-region replication progress.
     Standing(u64, Word),
-    /// At the leader: the rows of a new global index, for the items from this row on. Only for nodes that take seeds.
+    /// At the leader: the rows of a new global index, for the items from this row on. Only for nodes that support bulk loads.
     IndexRows(IndexNumber, Vec<u8>),
-    /// `Feed` with a longer wait. Only test mode sends it, where all nodes run one version.
+    /// Waits for the GSIs like `Feed`, with a longer timeout. Only test mode sends it, where all nodes run one version.
     FeedWithin(std::time::Duration),
 }
 
@@ -117,7 +118,7 @@ pub(crate) enum Op {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Decision {
     Abort,
-    /// The stamp is the same in all partitions, so that a restore has all of the transaction or nothing.
+    /// The commit timestamp is the same in all partitions, so that a restore has all of the transaction or nothing.
     Commit {
         stamp_ms: u64,
     },
@@ -138,7 +139,7 @@ pub(crate) enum ChangeOp {
     Page(Range<Sequence>),
     /// This change consumer no longer needs the changes before this sequence number.
     Release(TapId, Sequence),
-    /// Items from this row on.
+    /// Reads a page of items, starting at this storage key.
     Copy(Vec<u8>),
 }
 
@@ -168,7 +169,7 @@ pub(crate) enum ShardPage {
     Gone,
     /// The requested start position is outside the shard.
     Outside,
-    /// The start is too old.
+    /// The requested start position has been trimmed from the stream.
     Trimmed,
 }
 
@@ -195,8 +196,8 @@ pub(crate) enum Answer {
     Wrote(Box<WriteAnswer>),
     /// The write was refused.
     NotWritten(NotWritten),
-    /// The transaction's writes of this partition are checked and locked; what each will have done, and the lowest
-    /// stamp that the partition allows.
+    /// The partition has checked and locked its writes. Holds each write's result, and the lowest commit timestamp that the
+    /// partition allows.
     Prepared(Vec<WriteAnswer>, u64),
     /// The prepare failed: each write's error, if it has one.
     NotPrepared(Vec<Option<NotWritten>>),
@@ -208,13 +209,13 @@ pub(crate) enum Answer {
     Measured(Measured),
     /// The capacity units granted, or the time to wait for some.
     Drawn(Drawn),
-    /// The transaction is ended up to this position. A split may have given the rest to another partition.
+    /// The transaction's decision is applied up to this hash position. A split may have given the rest to another partition.
     Finished(u64),
     Extent(Box<Extent>),
     Shard(ShardPage),
     /// A page of changes; none if they have been trimmed.
     Changes(Option<ChangePage>),
-    /// Items, and the row at which the table goes on.
+    /// A page of items, and the storage key at which the next page starts.
     Copied(Vec<Change>, Option<Vec<u8>>),
     Loaded(Vec<Loaded>),
     Replied(Box<Reply>),
@@ -226,12 +227,12 @@ pub(crate) enum Answer {
 /// Why a write was refused.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum NotWritten {
-    /// Its condition does not hold for what is there.
+    /// The write's condition does not hold for the stored item.
     ConditionFailed {
-        /// The item that is there.
+        /// The stored item, if any.
         old: Option<Item>,
     },
-    /// AWS's `ValidationException`, with its words.
+    /// AWS's `ValidationException`, with its message.
     Validation(String),
     /// A transaction has the item locked.
     Conflict,
@@ -255,7 +256,7 @@ impl From<WriteError> for NotWritten {
     }
 }
 
-/// How far a replica is and how much it holds.
+/// A replica's log progress, size and load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Measured {
     pub(crate) leads: bool,
@@ -264,7 +265,7 @@ pub(crate) struct Measured {
     pub(crate) bytes: u64,
     /// Changes that have not reached the indexes.
     pub(crate) outbox: u64,
-    /// Read units that this replica was asked for, a second.
+    /// The read units per second requested of this replica.
     pub(crate) reads_per_s: u64,
     /// The write units per second requested of this replica.
     pub(crate) writes_per_s: u64,
@@ -274,7 +275,7 @@ pub(crate) struct Measured {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct Census;
 
-/// One replica, in the answer to a census.
+/// One replica's status, in a node's report on all its replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Counted {
     pub(crate) partition: PartitionNumber,
@@ -294,7 +295,7 @@ pub(crate) enum Refusal {
     NotLeader(Option<NodeId>),
     /// The key is not in this partition's range (any more), or the replica is not on this node.
     Elsewhere,
-    /// AWS's `ValidationException`, with its words.
+    /// AWS's `ValidationException`, with its message.
     Invalid(String),
     /// Not done: no quorum, or the partition is still being brought up.
     Unavailable(String),
@@ -302,14 +303,14 @@ pub(crate) enum Refusal {
     Unknown(String),
 }
 
-/// The kind of requests that a limit is for.
+/// Whether a throughput limit is for reads or for writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) enum Side {
     Read,
     Write,
 }
 
-/// A limit of a table or of a global index.
+/// A throughput limit of a table or a GSI.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Limit {
     /// Units a second.
@@ -323,13 +324,13 @@ pub(crate) struct Limit {
 pub(crate) struct Draw {
     /// The limit as the gateway's view of the catalog has it.
     pub(crate) limit: Limit,
-    /// Thousandths of units that were used beyond the last allotment.
+    /// Thousandths of capacity units that the gateway used beyond its last grant.
     pub(crate) owed: u64,
     /// Thousandths of units that are asked for.
     pub(crate) want: u64,
 }
 
-/// The bucket's answer.
+/// A token bucket's reply to a request for capacity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Drawn {
     /// Thousandths of units, `want` at most.

@@ -1,4 +1,4 @@
-//! Tables after a disaster.
+//! Disaster recovery of tables.
 
 use std::collections::BTreeSet;
 
@@ -157,7 +157,7 @@ impl Recoverable for Tables {
     }
 }
 
-/// Closes an open backup. A continuous one gets a successor.
+/// Closes a backup that still captures changes. A continuous backup is replaced by a new one.
 fn begin_anew(
     catalog: &mut Draft,
     id: &str,
@@ -233,7 +233,8 @@ fn is_settled_in(partition: &PartitionRecord, zone: &ZoneName) -> bool {
         && partition.replicas.iter().any(|node| node.zone() == *zone)
 }
 
-/// The replica in `zone` is made the only voter on its own disk. It then takes the others in as newcomers.
+/// Marks the replicas outside `zone` as lost. The survivor is made the only voter on its own disk, and the others rejoin as new
+/// replicas.
 fn keep_zone(partition: &mut PartitionRecord, zone: &ZoneName) {
     partition.moving = None;
     for node in partition
@@ -246,7 +247,7 @@ fn keep_zone(partition: &mut PartitionRecord, zone: &ZoneName) {
     }
 }
 
-/// Has a table made anew from its latest backup.
+/// Schedules a table to be recreated from its latest backup.
 fn renew(
     catalog: &mut Draft,
     name: &str,

@@ -24,13 +24,13 @@ use crate::model::{
 /// Longest wait for a node's answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(800);
 
-/// Asks the nodes of one region.
+/// Collects the status of tables and partitions from a region's nodes.
 pub struct Surveyor {
     catalog: Catalog,
     caller: Arc<Caller>,
 }
 
-/// A table.
+/// A table's status.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct TableSurvey {
     /// Its name.
@@ -51,7 +51,7 @@ pub struct TableSurvey {
     pub replication: BTreeMap<RegionName, Backlog>,
 }
 
-/// A partition.
+/// A partition's status.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct PartitionSurvey {
     /// Its number, as in `p7`.
@@ -64,7 +64,7 @@ pub struct PartitionSurvey {
     pub first: String,
     /// Its last hash position.
     pub last: String,
-    /// The node that leads it; none while nobody says so.
+    /// The partition's leader; none if no replica claims to lead.
     pub leader: Option<NodeId>,
     /// Its items.
     pub items: u64,
@@ -78,25 +78,25 @@ pub struct PartitionSurvey {
     pub writes_per_s: u64,
     /// Its replicas.
     pub replicas: Vec<ReplicaSurvey>,
-    /// The nodes that do not answer for their replica: it is degraded while there is one.
+    /// The nodes that do not report their replica. The partition is degraded if there are any.
     pub missing: Vec<NodeId>,
-    /// A replica that is being put elsewhere, or refilled.
+    /// The replica move or rebuild in progress, if any.
     pub moving: Option<MoveSurvey>,
 }
 
 /// A replica move in progress.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct MoveSurvey {
-    /// The node that it leaves.
+    /// The node that gives up the replica.
     pub leaves: NodeId,
     /// The node that gets the replica. It equals the leaving node if that has lost its data.
     pub joins: NodeId,
 }
 
-/// A replica.
+/// A replica's status.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct ReplicaSurvey {
-    /// Where it is.
+    /// The replica's node.
     pub node: NodeId,
     /// Whether the node answered and the replica runs there.
     pub answers: bool,

@@ -172,7 +172,8 @@ fn objects_of(snapshot: &Snapshot) -> Objects {
     }
 }
 
-/// Has a shard led from `zone`, so that no empty primary wipes its replica there. False if it has no data there.
+/// Moves a shard's primary to the surviving `zone`, so that no empty primary wipes its replica there. False if it has no data
+/// there.
 fn keep_zone(shard: &mut Shard, zone: &ZoneName, is_cluster: bool, now: UnixMillis) -> bool {
     let is_there = |member: &Member| member.zone().as_ref() == Some(zone);
     if shard.primary.is_none() {
@@ -199,7 +200,7 @@ fn keep_zone(shard: &mut Shard, zone: &ZoneName, is_cluster: bool, now: UnixMill
     true
 }
 
-/// A shard as it was asked for, before it had a node.
+/// A copy of a shard's definition with no nodes assigned, as at its creation.
 fn unplaced(old: &Shard, slots: Vec<SlotRange>, now: UnixMillis) -> Shard {
     let staying = old
         .members
@@ -225,7 +226,7 @@ fn unplaced(old: &Shard, slots: Vec<SlotRange>, now: UnixMillis) -> Shard {
     }
 }
 
-/// Has a cache made anew from its latest snapshot. None for one that was being deleted.
+/// Schedules a cache to be recreated from its latest snapshot. None for one that was being deleted.
 fn renew(
     catalog: &mut Draft,
     stored: Stored<Cache>,

@@ -355,7 +355,7 @@ async fn a_hand_over_loses_nothing(world: &World) {
     assert_eq!(set_and_wait(world.address(1), "x"), "OK\n2");
 }
 
-/// A primary that is stopped in order has everything; still the Sentinels elect another, and it must not lead beside that one.
+/// A primary that shut down cleanly has all writes; still the Sentinels elect another, and it must not lead beside that one.
 async fn a_primary_that_restarts_lets_another_lead(world: &World) {
     world.until_guarded().await;
     world

@@ -115,7 +115,7 @@ fn memcached_starts_with_every_value_that_is_accepted() {
             memcached.start(&[(parameter.name, &value)]);
         }
     }
-    // Little memory is left for items beside so many connections, and an item can have half of it.
+    // With this much connection overhead little memory is left for items, and the item size limit is half of that.
     let overhead = ("memcached_connections_overhead", "10000");
     memcached.start(&[overhead, ("max_item_size", "134217728")]);
 }

@@ -48,7 +48,7 @@ impl Record for Pulse {
     const VERSION: u32 = 1;
 }
 
-/// AWS's words for experiments and for actions.
+/// The status of an experiment or an action, with AWS's names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Status {
@@ -158,7 +158,7 @@ impl Experiment {
     }
 }
 
-/// Sixteen hexadecimal digits that stand for a text.
+/// A hash of the text, as sixteen hexadecimal digits.
 pub(crate) fn digest(text: &str) -> String {
     use sha2::Digest;
     hex::encode(&sha2::Sha256::digest(text)[..8])

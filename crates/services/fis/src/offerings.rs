@@ -2,7 +2,7 @@
 
 use crate::world::Kind;
 
-/// The effect of an action.
+/// The kind of fault or operation that an action performs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Deed {
     AssertAlarms,

@@ -84,7 +84,7 @@ impl Watch {
         since.is_some_and(|since| self.last_ms - since >= STEADY_MS)
     }
 
-    /// The finding for the resource `id`. With `must_fail_over`, it fails if its writer stayed.
+    /// The finding for the resource `id`. With `must_fail_over`, it fails if the writer did not change.
     pub(crate) fn finding(&self, id: &str, must_fail_over: bool) -> Finding {
         let from = &self.before.writer;
         let to = &self.last.writer;

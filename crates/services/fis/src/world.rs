@@ -45,7 +45,7 @@ pub enum Fault {
     Isolation(Vec<RegionName>),
 }
 
-/// One action's claim on a fault. A fault that several hold ends with the last hold.
+/// One action's claim on a fault. A fault that several actions share ends when the last one releases it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hold {
     /// Letters and digits, unique among all holds of all regions.
@@ -59,7 +59,7 @@ pub struct Hold {
 /// One observation of a resource.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Sight {
-    /// Where it takes writes, as in `us-east-1a`; empty for a resource without one such place.
+    /// The location of the resource's writer, such as `us-east-1a`; empty if it has no single writer.
     pub writer: String,
     /// Whether it takes writes; none where that cannot be seen, or it is not meant to.
     pub takes_writes: Option<bool>,
@@ -78,7 +78,7 @@ pub trait World: Send + Sync {
     /// Begins a fault. The answer says what else the fault hits, and is empty if it hits only its target.
     fn inject<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<String, Trouble>>;
 
-    /// Ends a hold. Does nothing for one that was never injected, or has ended.
+    /// Releases an action's claim on a fault. Does nothing if it was never injected, or is already released.
     fn undo<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<(), Trouble>>;
 
     /// Polls a resource's state; none when it is gone.

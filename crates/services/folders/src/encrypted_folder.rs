@@ -38,7 +38,7 @@ pub struct EncryptedFolder {
     catalog: Catalog,
     lease: Lease,
     folder: PathBuf,
-    /// Tells the folder from all others of the region, wherever the data folder lies. Its key depends on this.
+    /// A name that is unique in the region, and independent of the data folder's path. The encryption key is derived from it.
     name: String,
     key: Option<FolderKey>,
     is_unlocked: bool,
@@ -70,7 +70,7 @@ impl EncryptedFolder {
     /// Unlocks the folder if an earlier run has encrypted it. True if this call did so.
     ///
     /// # Errors
-    /// Also if the catalog's key is not the folder's.
+    /// Among other causes, if the key from the catalog does not match the folder's.
     pub async fn unlock(&mut self) -> Result<bool, EncryptionError> {
         let is_locked =
             !self.is_unlocked && self.encryption()? == Some(FolderEncryption::Encrypted);

@@ -26,7 +26,7 @@ impl Record for AccessKeyRecord {
     const VERSION: u32 = 1;
 }
 
-/// An entity, or the mark of its deletion. Id in the catalog: [`Kind::key`]. Between regions the higher stamp wins.
+/// An entity, or its deletion tombstone. Id in the catalog: [`Kind::key`]. Between regions the later timestamp wins.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Entry {
     /// The time of the change, and a random number that breaks ties.

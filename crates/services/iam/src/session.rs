@@ -32,7 +32,7 @@ pub(crate) struct Session {
     pub(crate) policy: Option<String>,
     pub(crate) arns: Vec<String>,
     pub(crate) tags: BTreeMap<String, String>,
-    /// The tags that go on to the next role, in small letters.
+    /// The keys of the transitive session tags, in lower case.
     pub(crate) transitive: BTreeSet<String>,
     pub(crate) source: Option<String>,
 }
@@ -71,7 +71,7 @@ impl Session {
         STANDARD.encode(&mac(secret, "secret ", &self.key)[..30])
     }
 
-    /// The session with its secret key, if the issuer that the token names has signed it.
+    /// Verifies a token's signature against its issuer, and returns the session with its secret key.
     pub(crate) fn open<'a>(
         token: &str,
         secret_of: impl FnOnce(&Session) -> Option<&'a str>,

@@ -28,7 +28,7 @@ pub struct Limits {
     pub is_read_only: bool,
     /// Prefixes of actions, as in `rds`.
     pub services: Vec<String>,
-    /// DynamoDB tables whose items it reaches.
+    /// The DynamoDB tables whose items the key may access.
     pub tables: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! A voter's copy of the history: it answers for it, bounds it, and fills its gaps from the other zones.
+//! A voter's copy of the database load history: serves it, enforces retention, and fills its gaps from the other zones.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -27,7 +27,7 @@ const UPKEEP_EVERY_MINUTES: u64 = 5;
 pub struct HistoryCopy(Arc<Store>);
 
 impl HistoryCopy {
-    /// Keeps its files in `folder`, and answers through `router`.
+    /// Creates the history store in `folder`, and registers its RPC handlers.
     pub fn new(folder: PathBuf, cipher: Cipher, router: &mut Router) -> HistoryCopy {
         let copy = HistoryCopy(Arc::new(Store::new(folder, cipher)));
         copy.answer(router, WRITE, |store, resource, load| {

@@ -27,13 +27,13 @@ impl Key {
     }
 }
 
-/// One second, or one period of a query.
+/// The session samples of one second, or of one period of a query.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Slot {
     pub(crate) samples: u64,
     /// Of a period: the fewest and the most sessions in one sample.
     pub(crate) extremes: Option<[u64; 2]>,
-    /// Sessions by the ids of their keys, summed over the samples.
+    /// Session counts by the id of their combination of dimensions, summed over the samples.
     pub(crate) counts: BTreeMap<u64, u64>,
 }
 
@@ -92,7 +92,7 @@ impl Load {
         self.slots.insert(at_s, slot);
     }
 
-    /// Joins two copies. The higher of two counts stands, so order and repetition change nothing.
+    /// Merges another replica of the history. The higher count wins, so merging is commutative and idempotent.
     pub(crate) fn merge(&mut self, other: Load) {
         for (at_s, slot) in other.slots {
             let own = self.slots.entry(at_s).or_default();
@@ -107,7 +107,7 @@ impl Load {
         self.texts.extend(other.texts);
     }
 
-    /// Adds the seconds of `stored` to this one's periods.
+    /// Aggregates the per-second samples of `stored` into this load's periods.
     pub(crate) fn add_periods(&mut self, stored: &Load, span: &Span) {
         for (at_s, slot) in stored.slots.range(span.seconds.clone()) {
             let period = self

@@ -68,7 +68,7 @@ impl Dimension {
     }
 }
 
-/// The keys that have the same values in some dimensions.
+/// A group of session dimension combinations (keys) that agree on some dimensions.
 #[derive(Default)]
 pub(crate) struct Group {
     pub(crate) values: BTreeMap<&'static str, String>,
@@ -76,7 +76,7 @@ pub(crate) struct Group {
 }
 
 impl Group {
-    /// The keys that pass a filter.
+    /// The session dimension combinations (keys) that match a filter.
     pub(crate) fn filtered(load: &Load, filter: &[(&Dimension, String)]) -> Group {
         let passes = |key| {
             filter

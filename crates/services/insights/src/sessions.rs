@@ -91,7 +91,7 @@ fn find(host: &AgentHost, resource: &str) -> Result<Monitored, String> {
         .ok_or_else(|| String::from("it is not on this node"))
 }
 
-/// Has a node answer for the sessions of its engines.
+/// Registers the RPC handlers for the sessions of this node's engines.
 pub fn route_sessions(host: &Arc<AgentHost>, router: &mut Router) {
     let own = host.clone();
     router.on(LIST, move |_, (resource, ()): (String, ())| {

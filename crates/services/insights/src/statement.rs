@@ -23,7 +23,8 @@ fn span(text: &str, holds: impl Fn(char) -> bool) -> usize {
     text.find(|c| !holds(c)).unwrap_or(text.len())
 }
 
-/// The length of a quoted text. A session's settings decide whether a backslash escapes a quote, so such a literal takes all the rest.
+/// The length of a quoted text. A session's settings decide whether a backslash escapes a quote, so a literal with a backslash
+/// before a quote extends to the end of the text.
 fn quoted(text: &str, quote: char, is_literal: bool) -> usize {
     let mut at = 1;
     while let Some(found) = text[at..].find(quote) {
@@ -145,7 +146,7 @@ pub(crate) fn without_literals(mut text: &str, dialect: Dialect) -> String {
         }
         text = &text[length..];
     }
-    // A list of rows is one statement, wherever the engine has cut it.
+    // A list of rows normalizes to the same statement, wherever the engine truncated it.
     if let Some(end) = out
         .rfind("), ...")
         .map(|at| at + 1 + MORE.len())

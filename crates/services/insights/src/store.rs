@@ -196,7 +196,7 @@ impl Store {
         let mut first = 0;
         for (hour, path) in kept.into_iter().rev() {
             bytes += path.metadata()?.len();
-            // Hours near the bound are not fetched again, or the zones would hand them back and forth.
+            // Hours near the size limit are not fetched again, or the zones would hand them back and forth.
             if bytes > bytes_max / 10 * 9 {
                 first = first.max(hour + 1);
             }

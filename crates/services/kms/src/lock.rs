@@ -1,4 +1,4 @@
-//! Locks: the only fact that other services learn of a key (`docs/design/kms.md`).
+//! Locks mark KMS keys that are not enabled. They are the only fact that other services learn of a key (`docs/design/kms.md`).
 //!
 //! Invariant: a key has a lock exactly while it is not enabled. The lock outlives a deleted key, which would otherwise look like a
 //! foreign one. Foreign keys lock nothing.
@@ -50,7 +50,7 @@ impl OfKey for Lock {
 }
 
 impl Lock {
-    /// The lock of a resource's key, by any of the key's names.
+    /// The record that marks a KMS key as unusable, if any. `key` may be any of the key's names.
     ///
     /// # Errors
     /// When a record cannot be read.
@@ -99,7 +99,7 @@ impl KeyError {
     }
 }
 
-/// Refuses a resource whose key is locked.
+/// Refuses a resource whose KMS key is not enabled.
 ///
 /// # Errors
 /// As [`KeyError`].

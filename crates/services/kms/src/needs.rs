@@ -29,7 +29,8 @@ pub(crate) fn on_key(
     )
 }
 
-/// Adds the policy, tags and aliases of the need's key. A key that this region does not have needs nothing.
+/// Adds the KMS key's policy, tags and aliases to a required permission. A key that this region does not have needs no
+/// permission.
 ///
 /// # Errors
 /// When the catalog's records cannot be read.
@@ -75,7 +76,7 @@ pub struct Via<'a> {
 }
 
 impl Via<'_> {
-    /// The operations that a caller needs to put a resource under a key.
+    /// The operations that a caller needs to encrypt a resource with a KMS key.
     pub const ATTACH: &'static [&'static str] = &["DescribeKey", "CreateGrant"];
 
     /// The permissions that the caller needs on a key. A foreign or managed key needs none.

@@ -1,6 +1,7 @@
 //! Records, objects and connections over the links between regions (`docs/design/rds-across-regions.md`).
 //!
-//! Owns how they are cut into calls, so that a cut or slow link affects them all. Must not know what they mean.
+//! Carries records, objects and connections as RPCs, so that a broken or slow link affects them all. Must not know what they
+//! mean.
 
 mod neighbour;
 mod objects;

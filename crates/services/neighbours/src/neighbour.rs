@@ -14,7 +14,7 @@ use quorate_region::transport::Router;
 pub struct Neighbour {
     /// Its name.
     pub region: RegionName,
-    /// The links to all neighbours.
+    /// The links to all other connected regions.
     pub links: Arc<Links>,
 }
 
@@ -27,7 +27,7 @@ pub enum NeighbourError {
     /// The other region cannot serve the request now.
     #[error("the other region cannot answer: {0}")]
     Failed(String),
-    /// An object is gone or damaged there.
+    /// An object is missing or damaged in the other region's archive.
     #[error("in the other region, {0}")]
     Lost(String),
     /// The other region's reply cannot be parsed, as from an incompatible release.
@@ -51,7 +51,7 @@ impl NeighbourError {
 }
 
 impl Neighbour {
-    /// The region of this name.
+    /// Creates a client for the region with this name.
     #[must_use]
     pub fn new(links: &Arc<Links>, region: &RegionName) -> Neighbour {
         Neighbour {

@@ -1,6 +1,7 @@
-//! The folders of this region's archive that a neighbour may read: those of the backups that it copies or follows.
+//! The folders of this region's archive that a linked region may read: those of the backups that it copies or follows.
 //!
-//! Invariant: a share ends a day after its last use at the latest, and a use keeps it for at least half a day.
+//! Invariant: another region's read permission (share) ends a day after its last use at the latest, and a use keeps it for at
+//! least half a day.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +25,7 @@ impl Record for Share {
     const VERSION: u32 = 1;
 }
 
-/// The shares of one neighbour, at one time.
+/// One linked region's permissions to read this region's backups, as of one time.
 pub struct Shares<'a> {
     catalog: &'a Catalog,
     region: &'a RegionName,
@@ -32,7 +33,7 @@ pub struct Shares<'a> {
 }
 
 impl<'a> Shares<'a> {
-    /// The present shares of a region.
+    /// A region's current permissions to read this region's backups.
     #[must_use]
     pub fn of(catalog: &'a Catalog, region: &'a RegionName) -> Shares<'a> {
         Shares {

@@ -27,7 +27,7 @@ const RECEIVE: &str = "tunnel.receive";
 const WINDOW_BYTES: usize = 2 << 20;
 /// How long a call waits for bytes; well below its time limit.
 const RECEIVE_WAIT: Duration = Duration::from_secs(1);
-/// A tunnel that is not called for this long ends. Until then its engine takes the follower for connected.
+/// The idle timeout of a tunnel. Until it expires, the source engine considers its replica connected.
 const SILENCE_MAX: Duration = Duration::from_secs(8);
 const TUNNELS_MAX: usize = 4_096;
 

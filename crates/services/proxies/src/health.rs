@@ -1,4 +1,4 @@
-//! Trial logins, for `TargetHealth`.
+//! Probes a proxy's targets by logging in, for `TargetHealth`.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -42,7 +42,7 @@ impl ProxyHost {
         }
     }
 
-    /// Keeps `secrets` current.
+    /// Keeps the proxy's cached credentials in sync with Secrets Manager.
     pub(crate) async fn follow_secrets(&self) {
         let mut changes = self.site.catalog.view().watch(&quorate_secrets::tables());
         loop {

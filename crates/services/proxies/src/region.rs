@@ -34,7 +34,7 @@ pub struct Proxies {
 }
 
 impl Proxies {
-    /// Follows the catalog until `stop`.
+    /// Starts the region's DB proxies, and reconciles them with the catalog until `stop`.
     pub fn start(site: Site, stop: CancellationToken) -> Arc<Proxies> {
         let proxies = Arc::new(Proxies {
             site: Arc::new(site),
@@ -56,7 +56,7 @@ impl Proxies {
 
     /// Serves a client of one of the proxies' endpoints. Dropping the future disconnects it.
     pub async fn serve(&self, endpoint: &str, client: TcpStream) -> io::Result<()> {
-        // A new endpoint may listen before `follow` has seen it.
+        // A new endpoint may accept clients before the reconcile loop has seen it.
         if self
             .running()
             .values()

@@ -9,7 +9,7 @@ use quorate_sdk::Client;
 use quorate_wire::sigv4::token::LoginCheck;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-/// One region in one gateway.
+/// The DB proxies' dependencies in one region of a gateway.
 pub struct Site {
     /// The gateway's name.
     pub gateway: String,
@@ -21,7 +21,7 @@ pub struct Site {
     pub login_check: LoginCheck,
     /// The address that endpoints share.
     pub endpoint_address: IpAddr,
-    /// Trusts the region's engines.
+    /// The TLS connector, which trusts the certificates of the region's engines.
     pub connector: TlsConnector,
     /// Takes the proxies' metrics.
     pub recorder: Recorder,

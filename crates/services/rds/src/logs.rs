@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::Boxed;
 
-/// The method's name among the calls between processes.
+/// The RPC method that lists and reads log files.
 pub const LOGS_METHOD: &str = "rds.logs";
 
 /// The resource that owns some log files. The resource id is the catalog's, never a client's.
@@ -17,7 +17,7 @@ pub enum LogOwner {
     ClusterMember(String),
 }
 
-/// A question about the log files of one DB instance.
+/// A request to list or read one DB instance's log files.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogQuestion {
     /// The resource that owns the log files.
@@ -44,14 +44,14 @@ pub enum LogPosition {
     Latest,
     /// The first line.
     Beginning,
-    /// Where another piece ended.
+    /// The position at which an earlier read ended.
     After(LogMark),
 }
 
-/// Where a piece of a log file ended.
+/// The position at which a read of a log file ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogMark {
-    /// Tells the log from those of other nodes, and from those that were there before it.
+    /// An id that distinguishes this log from other nodes' logs, and from earlier ones on this node.
     pub log: u32,
     /// The offset in that log.
     pub at: u64,
@@ -62,7 +62,7 @@ pub struct LogMark {
 pub enum LogAnswer {
     /// The files that are there.
     Files(Vec<LogFile>),
-    /// The piece that was asked for.
+    /// The requested portion of a log file.
     Piece {
         /// Its text.
         text: String,

@@ -25,7 +25,7 @@ pub struct Monitored {
     pub standbys: Vec<NodeId>,
     /// Its engine.
     pub program: Program,
-    /// Whether it runs on a volume.
+    /// Whether it is an Aurora instance.
     pub is_aurora: bool,
     /// The retention of Performance Insights; none if that is off.
     pub insights_days: Option<u32>,

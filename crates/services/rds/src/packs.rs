@@ -1,8 +1,8 @@
-//! Snapshots in packs on their way to the archive and back (`docs/design/instance-backups.md`).
+//! Uploads and downloads snapshots as packs, which are archive objects of file chunks (`docs/design/instance-backups.md`).
 //!
 //! Invariants
 //! - A manifest is stored after all packs that it names.
-//! - Each attempt names its objects for itself alone.
+//! - Each attempt uses object names that no other attempt uses.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -18,7 +18,7 @@ use quorate_base::UnixMillis;
 
 use crate::model::SnapshotObject;
 
-/// Why packs were not stored or read.
+/// Why a snapshot's data files (packs) could not be stored or read.
 #[derive(Debug, thiserror::Error)]
 pub enum PacksError {
     /// An archive operation failed.
@@ -42,11 +42,11 @@ impl PacksError {
     }
 }
 
-/// A packer that hands its packs on to the archive.
+/// Groups file chunks into packs, and passes each full pack on for upload.
 pub(crate) type Packing = Packer<Box<dyn FnMut(FullPack) -> io::Result<()> + Send>>;
 
-/// Stores what `fill` adds, in packs whose names begin with `stem`. Chunks of the snapshot `earlier` are not stored again. The
-/// snapshot is whole once its manifest is stored too.
+/// Stores what `fill` adds, in archive objects (packs) whose names begin with `stem`. Chunks of the snapshot `earlier` are not
+/// stored again. The snapshot is complete once its manifest is stored too.
 pub(crate) async fn store_packs(
     archive: &Archive,
     stem: &str,
@@ -76,7 +76,8 @@ pub(crate) async fn store_packs(
     Ok(packing.await.map_err(io::Error::from)??)
 }
 
-/// The names of the packs that are worth sharing, still there, and not another history's to remove.
+/// The earlier snapshot's data files (packs) that are worth sharing, still exist, and are not owned by another history of the
+/// region.
 async fn present_packs(
     archive: &Archive,
     manifest: &Manifest,
@@ -100,7 +101,7 @@ async fn present_packs(
     Ok(present)
 }
 
-/// Stores the manifest of packs whose names begin with `stem`. Answers its name.
+/// Stores the manifest of packs whose names begin with `stem`. Returns its name.
 pub(crate) async fn store_manifest(
     archive: &Archive,
     stem: &str,
@@ -136,7 +137,7 @@ pub(crate) async fn read_if_whole(
     }
 }
 
-/// Lays a snapshot's files down in an empty folder. Nothing is synced. True if they are still to be prepared.
+/// Restores a snapshot's files into an empty folder, without fsync. True if the backup tool must still prepare them.
 pub(crate) async fn unpack(
     archive: &Archive,
     object: &SnapshotObject,

@@ -65,8 +65,8 @@ impl WantedParameters {
         raise_to(&mut self.settings, floors);
     }
 
-    /// Has a server take no more shared memory than this host can give, where it is the class alone that asks for it: AWS's
-    /// large classes are larger than many hosts.
+    /// Caps a server's shared memory at what this host can give, unless the parameter group sets it. AWS's large classes exceed
+    /// many hosts.
     pub fn fit_to_host(&mut self, memory_bytes: u64, group: Option<&ParameterGroup>) {
         let is_asked = group.is_some_and(|group| group.settings.contains_key(SHARED_BUFFERS));
         let pages = self.settings.get(SHARED_BUFFERS);
@@ -112,8 +112,8 @@ pub fn host_memory_bytes() -> u64 {
     kib.map_or(u64::MAX, |kib| kib * 1_024)
 }
 
-/// Whether the primary's engine runs with what is asked for, nothing waiting for a restart. A group that cannot
-/// be worked out never is.
+/// Whether the primary's engine runs with what is asked for, nothing waiting for a restart. False if the parameter group cannot
+/// be evaluated.
 pub fn parameters_in_force(instance: &Instance, group: Option<&ParameterGroup>) -> bool {
     let applied = &instance.parameters_applied;
     WantedParameters::of(instance, group)

@@ -25,7 +25,7 @@ use crate::model::{
 use crate::offerings::major_of;
 use crate::proxies::{Drain, ProxyGateway};
 
-/// Why a chain of log ends at a fork.
+/// The reason recorded for ending a log chain when the region is restored to an earlier state.
 pub const FORKED: &str = "the region went on from an earlier state";
 /// An unlimited retention period: whatever is still in the archive counts, however long ago the disaster was.
 pub const ANY_AGE_DAYS: u32 = u32::MAX;
@@ -300,7 +300,7 @@ pub fn note_rollback(
     Ok(())
 }
 
-/// One row for each chain of a log that has a base.
+/// Lists each gapless chain of archived log that has a base backup, for disaster recovery.
 pub fn archived_log<P: Copy + Default + Ord>(
     id: &str,
     resource: &str,
@@ -404,7 +404,7 @@ fn latest(
     Ok(plain.chain(through_log).max_by_key(|(at, _)| *at))
 }
 
-/// Has an instance made anew from its latest backup. None for one that was being deleted.
+/// Schedules an instance to be recreated from its latest backup. None for one that was being deleted.
 fn renew(
     catalog: &mut Draft,
     stored: &Stored<Instance>,

@@ -67,7 +67,7 @@ impl Withheld {
             };
         }
         match &mut self.search {
-            // The next start searches anew: the cause may be another one, and pass.
+            // The next start searches afresh, since the failure may have another, transient cause.
             Search::Found => self.give_up(),
             _ if !is_refusal => self.give_up(),
             // Retry with all parameters first: if the engine was merely killed while starting, any parameter left out would get
@@ -142,7 +142,7 @@ impl Suspects {
         }
     }
 
-    /// The parameters to start without next, after a start that ended with these words; none when all was tried.
+    /// The parameters to omit at the next start, given the failed start's error output; none once all candidates were tried.
     fn next(&mut self, last_words: &str) -> Option<BTreeSet<String>> {
         let plain = |text: &str| text.to_ascii_lowercase().replace('-', "_");
         let last_words = plain(last_words);

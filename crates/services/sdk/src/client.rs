@@ -76,7 +76,7 @@ impl Actor {
 pub enum Route {
     /// The endpoint that a client's call would reach.
     Public,
-    /// Quorate.
+    /// The call goes to Quorate's own service.
     Own,
     /// The endpoint to which the service is forwarded.
     Forwarded,

@@ -18,7 +18,7 @@ const PASSWORD_CHARS: usize = 28;
 /// The number of random letters after the last dash of a secret's ARN. Its name lacks them.
 const SUFFIX_CHARS: usize = 6;
 
-/// User and password of a master. Id in the catalog: as its ARN ends, `rds!db-…-AbCdEf`.
+/// A database's master user and password. Id in the catalog: as its ARN ends, `rds!db-…-AbCdEf`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Secret {
     /// When it was made.

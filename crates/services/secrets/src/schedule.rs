@@ -10,7 +10,7 @@ const HOURS_MIN: u64 = 4;
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
 
-/// The rules as they were asked for.
+/// A secret's rotation rules, as requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Schedule {
     /// `AutomaticallyAfterDays`.

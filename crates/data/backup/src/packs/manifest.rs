@@ -46,7 +46,7 @@ pub(super) struct Chunk {
     pub(super) stored_bytes: u64,
 }
 
-/// One object of the archive.
+/// An archive object that holds chunks of a snapshot's files.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pack {
     /// The object's name in the archive.
@@ -71,7 +71,7 @@ impl Manifest {
             .for_each(|pack| pack.name.insert_str(0, folder));
     }
 
-    /// Whether the engine's tool must prepare the files before a server starts on them.
+    /// Whether the engine's backup tool must run its prepare step (redo log replay) before a server can start on the files.
     #[must_use]
     pub fn is_unprepared(&self) -> bool {
         self.is_unprepared

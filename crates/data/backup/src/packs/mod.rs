@@ -1,11 +1,11 @@
-//! A data folder of any size as objects of bounded size, which later snapshots of it share.
+//! Incremental snapshots: stores a data folder as packs, archive objects of bounded size that later snapshots can reuse.
 //!
 //! ```text
 //!   file ─ cut every 4 MiB ─► chunk, known by its SHA-256 ─ zstd ─► pack of about 64 MiB
 //!   manifest:  folders · files, each a list of chunks · where each chunk lies · the packs' names
 //! ```
 //!
-//! Engines change their files in place, so a cut at fixed offsets finds what has not changed.
+//! Engines change their files in place, so chunks at fixed offsets are enough to detect unchanged data.
 
 mod manifest;
 mod packer;

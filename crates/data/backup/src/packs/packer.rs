@@ -1,4 +1,4 @@
-//! Cuts files into chunks, and fills packs with those that the archive does not have.
+//! Splits files into chunks, and groups the chunks that the archive lacks into objects (packs).
 
 use std::collections::HashMap;
 use std::fs::{self, File};
@@ -12,10 +12,10 @@ use quorate_base::UnixMillis;
 use super::manifest::{CHUNK_BYTES, Chunk, FileEntry, Manifest, Pack};
 use crate::read_ahead::ReadAhead;
 
-/// A pack is full from this size on.
+/// The size at which a pack, an archive object of file chunks, is full.
 pub const PACK_BYTES: usize = 64 << 20;
 
-/// A pack that is to be stored.
+/// A completed object of file chunks, ready for upload to the archive.
 #[derive(Debug)]
 pub struct FullPack {
     /// Its name in the archive.
@@ -32,7 +32,7 @@ pub struct Packer<S> {
     now: UnixMillis,
     pack_bytes: usize,
     store: S,
-    /// The manifest's chunks by their sums, and its packs by their names.
+    /// Indexes into the manifest: chunks by checksum, and packs by name.
     chunks: HashMap<[u8; 32], usize>,
     packs: HashMap<String, usize>,
     /// The chunks of an earlier snapshot that may be shared, and its packs.
@@ -125,7 +125,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
         Ok(())
     }
 
-    /// Says that the engine's tool must prepare the files before a server starts on them.
+    /// Records that the engine's backup tool must run its prepare step before a server can start on the files.
     pub fn mark_unprepared(&mut self) {
         self.manifest.is_unprepared = true;
     }
@@ -227,7 +227,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
     }
 }
 
-/// A path as the manifest has it; empty for the top itself.
+/// Normalizes a relative path for the manifest; empty for the data folder itself.
 fn relative(path: &Path) -> io::Result<String> {
     let name = |part| match part {
         Component::Normal(name) => name.to_str(),

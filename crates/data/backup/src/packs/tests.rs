@@ -18,7 +18,7 @@ struct World {
     archive: BTreeMap<String, Vec<u8>>,
 }
 
-/// Chunks that differ from each other, and a shorter one.
+/// Test file content: this many distinct full chunks, and a partial one.
 fn table(chunks: u8) -> Vec<u8> {
     let whole = (0..chunks).map(|number| vec![number; CHUNK_BYTES]);
     whole.chain([b"tail".to_vec()]).collect::<Vec<_>>().concat()

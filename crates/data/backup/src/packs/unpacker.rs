@@ -1,4 +1,4 @@
-//! Puts a data folder together from packs, each of which is read once.
+//! Restores a data folder from a snapshot's packs (objects of file chunks), reading each once.
 
 use std::fs::{DirBuilder, File};
 use std::io;
@@ -19,7 +19,7 @@ struct Place {
     at: u64,
 }
 
-/// A folder that is being filled. Nothing of it is synced. All methods block.
+/// Restores a snapshot's files into a folder, without fsync. All methods block.
 #[derive(Debug)]
 pub struct Unpacker {
     manifest: Manifest,

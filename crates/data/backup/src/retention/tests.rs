@@ -137,7 +137,7 @@ fn expiry(days: u32) -> Option<(String, String, usize)> {
 #[test]
 fn what_is_too_old_goes_and_what_the_first_moment_needs_stays() {
     assert_eq!(expiry(35), None);
-    // 72 hours ago is between the first two bases: the first one is needed.
+    // 72 hours ago is between the first two base backups: the first one is needed.
     assert_eq!(expiry(3), None);
     // Restoring to 48 hours ago needs the second base backup, and the first log run, which ends after that backup.
     assert_eq!(expiry(2), Some(("b90".into(), String::new(), 2)));
@@ -174,7 +174,7 @@ fn the_last_restorable_state_stays_until_a_newer_one_is_restorable() {
         assert_eq!(restorable(&chains, &bases, 1, NOW), [before], "{off}");
         assert_eq!(expiry(&chains, &bases), None, "{off}");
 
-        // The log has not reached the new base yet.
+        // The archived log has not reached the new base backup yet.
         bases.push(base("new", 101, 0));
         assert_eq!(restorable(&chains, &bases, 1, NOW), [before], "{off}");
         assert_eq!(expiry(&chains, &bases), None, "{off}");

@@ -10,7 +10,7 @@ const DATA_COMMANDS: &str =
 /// The meta no-op, which memcached answers with `MN`.
 pub(super) const NO_OP: &[u8] = b"mn\r\n";
 
-/// A pending request whose reply the front must recognize.
+/// A pending request whose reply the proxy must recognize.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum PendingQuery {
     /// The client's own no-op.

@@ -1,4 +1,5 @@
-//! The notes that the request side of a connection sends to its reply side, through the engine.
+//! Marks: tags that the proxy injects into requests and the engine echoes in errors, so that the proxy knows which reply to
+//! rewrite.
 
 use crate::requests::encode;
 
@@ -15,15 +16,15 @@ pub(super) const MISSING: &[(&str, &str)] = &[
     ("cluster", "countkeysinslot"), ("cluster", "getkeysinslot"),
 ];
 
-/// The answer that the front gives in the engine's place.
+/// The reply that the proxy sends instead of the engine's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Answer {
-    /// The command at the mark's index of [`MISSING`] is unknown.
+    /// An unknown-command error. The mark's number is the command's index in [`MISSING`].
     Missing,
     TooManyArguments,
     /// A `MOVED` redirect to the primary, for the slot that the mark carries.
     Moved,
-    /// Replies with the number that the mark carries.
+    /// An integer reply, with the number that the request was tagged with.
     Number,
     Ok,
     Hello,
@@ -43,12 +44,13 @@ const ANSWERS: [Answer; 14] = [
     Answer::Slots, Answer::Shards, Answer::Nodes, Answer::Replicas, Answer::ClusterInfo, Answer::NodeId, Answer::ShardId,
 ];
 
-/// An answer, with the number that some answers need.
+/// A tag on a request: the reply that the proxy must substitute, and a numeric argument for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Mark(pub(super) Answer, pub(super) i64);
 
 impl Mark {
-    /// The name that replaces a command's own. The engine refuses it as unknown, which also aborts an open transaction.
+    /// The fake command name that carries this tag in place of the real command. The engine rejects it as unknown, which also
+    /// aborts an open transaction.
     pub(super) fn name(self) -> String {
         format!("front:{}:{}", self.0 as u8, self.1)
     }
@@ -58,14 +60,16 @@ impl Mark {
         Mark::parse(line.strip_prefix(b"-ERR unknown command 'front:")?)
     }
 
-    /// A command without effect that goes before the marked one. `HELLO` needs neither a login nor permissions.
+    /// A no-op command that carries this tag, injected before the command whose reply is rewritten. `HELLO` needs neither a login
+    /// nor permissions.
     pub(super) fn prefix(self) -> Vec<u8> {
         encode(&[b"HELLO", b"2", self.name().as_bytes()])
     }
 
-    /// The mark in the engine's reply to [`Mark::prefix`].
+    /// Parses the tag that the engine echoes in its reply to [`Mark::prefix`].
     pub(super) fn of_prefix(line: &[u8]) -> Option<Mark> {
-        // A subscriber may not send `HELLO`, nor any marked command: the next error passes whatever the mark is.
+        // A pub/sub subscriber may send neither `HELLO` nor any command whose reply is rewritten. So the next reply is an error,
+        // which passes unchanged with any mark.
         if line.starts_with(b"-ERR Can't execute 'hello'") {
             return Some(Mark(Answer::Ok, 0));
         }

@@ -5,8 +5,9 @@
 //!  client ◄─ "1" · the slots ◄─────── replies ◄── engine: "1" · (error with the mark) · "cluster support disabled"
 //! ```
 //!
-//! A mark travels through the engine, which quotes it in an error. So the front need not pair replies with requests, which
-//! subscriptions and `CLIENT REPLY` make hard. The engine still checks the login and the permissions of the marked command.
+//! A mark, the tag for a reply to rewrite, travels through the engine, which quotes it in an error. So the proxy need not pair
+//! replies with requests, which subscriptions and `CLIENT REPLY` make hard. The engine still checks the login and the permissions
+//! of the marked command.
 
 mod mark;
 mod replies;

@@ -1,4 +1,4 @@
-//! The replies of a serverless cache: priced, and rewritten where a mark says so. Other values pass without being held back.
+//! Meters a serverless cache's replies in ECPUs, and rewrites those of tagged requests. Other values stream through unbuffered.
 
 use super::mark::{Answer, Mark};
 use super::topology::Topology;
@@ -6,7 +6,7 @@ use crate::meter::ECPU_BYTES;
 
 /// Maximum size of a reply that is buffered for rewriting.
 const HELD_BYTES_MAX: usize = 1 << 20;
-/// A line's beginning that is enough to read its type, its number or its mark.
+/// Bytes kept from the start of a reply line: enough to parse its type, its number or an echoed rewrite tag.
 const HEAD_BYTES_MAX: usize = 128;
 const NO_CLUSTER: &[u8] = b"-ERR This instance has cluster support disabled";
 
@@ -22,7 +22,7 @@ pub(crate) struct Replies {
     size: u64,
     /// The present reply, if it may be replaced.
     held: Option<Vec<u8>>,
-    /// The mark that applies to the next reply.
+    /// The tag that says how to rewrite the next reply.
     mark: Option<Mark>,
     has_maps: bool,
 }
@@ -38,7 +38,7 @@ impl Replies {
         let mut unpaid = 0;
         while let Some(first) = rest.first() {
             if self.values == 0 {
-                // A pushed message may come between a mark and its reply.
+                // A RESP3 push message may arrive between an echoed rewrite tag and the reply that it applies to.
                 let holds = *first == b'-' || (self.mark.is_some() && *first != b'>');
                 (self.values, self.size, self.held) = (1, 0, holds.then(Vec::new));
             }

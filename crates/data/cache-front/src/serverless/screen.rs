@@ -1,4 +1,4 @@
-//! The requests to a serverless cache: priced, and marked where the front answers. Values pass without being held back.
+//! Meters a serverless cache's requests in ECPUs, and tags those that the proxy answers. Values stream through unbuffered.
 
 use super::mark::{Answer, MISSING, Mark};
 use super::topology::slot_of;
@@ -6,7 +6,8 @@ use crate::meter::{Cost, ECPU_BYTES, Meter};
 use crate::policy::Serverless;
 use crate::requests::{HELD_BYTES_MAX, Stop, argument, count, is, line};
 
-/// A replica's agent sends this to the primary's front, with the ECPUs used since its last call. The reply is the balance.
+/// A replica's agent sends this to the primary's front proxy, with the ECPUs used since its last call. The reply is the ECPU
+/// balance.
 pub const SETTLE_COMMAND: &str = "quorate-settle";
 /// Maximum arguments of a command, as in AWS.
 pub(super) const ARGUMENTS_MAX: usize = 3_999;
@@ -25,7 +26,7 @@ const FREE: [&str; 12] = [
     "readwrite",
     "select",
 ];
-/// The commands whose first arguments matter here, and how many do.
+/// The commands whose leading arguments the proxy inspects, each with the number of those arguments.
 const READ_AHEAD: [(&str, usize); 9] = [
     ("acl", 1),
     ("auth", 2),
@@ -55,7 +56,7 @@ const MALFORMED: &[u8] = b"*x\r\n";
 pub(crate) enum Peer {
     #[default]
     Client,
-    /// An agent, a Sentinel or a replica. It sees the engine as it is, and pays nothing.
+    /// An agent, a Sentinel or a replica. Its commands are neither filtered nor charged ECPUs.
     Inner,
     /// A replica that has asked for the replication stream.
     Replica,
@@ -70,7 +71,7 @@ pub(crate) struct Screen {
     /// Bytes left of the present argument, and arguments left after it.
     bytes: usize,
     arguments: usize,
-    /// Bytes of the present command that are paid for in advance.
+    /// Remaining bytes of the current command that incur no further ECPU charge.
     prepaid: u64,
     cost: Cost,
     peer: Peer,
@@ -85,7 +86,7 @@ impl Screen {
         self.peer
     }
 
-    /// Takes bytes, adds those for the engine to `out`, and returns their price.
+    /// Consumes request bytes, appends those for the engine to `out`, and returns their ECPU cost.
     pub(crate) fn take(
         &mut self,
         bytes: &[u8],
@@ -148,7 +149,8 @@ impl Screen {
         Ok(taken)
     }
 
-    /// Takes note of a command. Returns the mark that replaces it, if any.
+    /// Charges for a command and tracks the connection's state. Returns the reply tag that replaces the command, if the proxy
+    /// answers it.
     fn begin(
         &mut self,
         words: &[&[u8]],
@@ -198,7 +200,7 @@ impl Screen {
     }
 }
 
-/// A command's name with the arguments that matter here, and the number of arguments that follow.
+/// Parses a command's name and the leading arguments that the proxy inspects. Also returns the number of remaining arguments.
 fn first_words<'b>(rest: &mut &'b [u8]) -> Result<(Vec<&'b [u8]>, usize), Stop> {
     if !rest.starts_with(b"*") {
         let words = line(rest)?.split(u8::is_ascii_whitespace);
@@ -216,7 +218,7 @@ fn first_words<'b>(rest: &mut &'b [u8]) -> Result<(Vec<&'b [u8]>, usize), Stop> 
     Ok((words, arguments - ahead))
 }
 
-/// The mark of a command that the engine must not run.
+/// The proxy's substitute reply (mark) for a command that the engine must not run.
 fn refusal(words: &[&[u8]], unread: usize, cache: &Serverless) -> Option<Mark> {
     let (name, arguments) = words.split_first()?;
     if arguments.len() + unread > ARGUMENTS_MAX {
@@ -234,7 +236,7 @@ fn refusal(words: &[&[u8]], unread: usize, cache: &Serverless) -> Option<Mark> {
     Some(Mark(Answer::Missing, index))
 }
 
-/// The mark of a command whose reply the front rewrites.
+/// The tag that says how the proxy rewrites this command's reply, if it does.
 fn rewrite(words: &[&[u8]]) -> Option<Mark> {
     let answer = match words {
         [name, ..] if is(name, "hello") => Answer::Hello,

@@ -1,4 +1,4 @@
-//! Both directions of a connection, with their bytes cut in several ways.
+//! Tests of a serverless cache's request and reply parsers, with input split at various boundaries.
 
 use super::mark::{Answer, Mark};
 use super::topology::slot_of;

@@ -22,7 +22,8 @@ pub(crate) struct Topology<'a> {
 }
 
 impl Topology<'_> {
-    /// The reply for a mark; none for marks that only edit the engine's reply. `has_maps`: the client speaks RESP3.
+    /// Builds the proxy's reply to a tagged request; none for tags that only edit the engine's reply. `has_maps`: the client
+    /// speaks RESP3.
     pub(super) fn answer(&self, Mark(answer, number): Mark, has_maps: bool) -> Option<String> {
         Some(match answer {
             Answer::Missing => match MISSING.get(usize::try_from(number).ok()?)? {

@@ -66,7 +66,7 @@ pub(crate) enum Test {
     Contains(Operand, Operand),
 }
 
-/// A step of evaluation.
+/// One instruction of a condition's postfix program.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Step {
     /// Pushes the predicate's result.

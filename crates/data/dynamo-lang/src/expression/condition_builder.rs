@@ -20,7 +20,7 @@ const TYPE_NAMES: [&str; 10] = ["B", "NULL", "SS", "BOOL", "L", "BS", "N", "NS",
 /// Builder of a condition.
 #[derive(Debug, Default)]
 pub(crate) struct ConditionBuilder<'a> {
-    /// The values that its operands name.
+    /// The constants that the condition's operands refer to.
     pub(crate) values: ValueTable<'a>,
     steps: Vec<Step>,
 }

@@ -1,7 +1,7 @@
 //! From the tree of a condition to a `Condition`.
 //!
-//! Owns the order of checks: words first, then, from left to right and operands before their operator, names, values
-//! and operands, up to the first fault, as AWS does. Must not know what operands an operator takes.
+//! Owns the order of checks: lexical checks first, then, from left to right and operands before their operator, names, values and
+//! operands, up to the first fault, as AWS does. Must not know what operands an operator takes.
 
 use super::condition::{Condition, Operand, Step};
 use super::condition_builder::ConditionBuilder;

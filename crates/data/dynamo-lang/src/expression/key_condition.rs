@@ -48,7 +48,7 @@ impl SortCondition {
     }
 }
 
-/// A key condition, sorted by the key's attributes.
+/// A query's key condition, split into the conditions on the partition key and on the sort key.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct KeyCondition {
     /// Every hash attribute and its value, in the schema's order.
@@ -66,7 +66,7 @@ impl KeyCondition {
     /// Whether the values are of the attributes' types is left to the caller.
     ///
     /// # Errors
-    /// When AWS refuses it.
+    /// When AWS rejects the key condition.
     pub fn parse(
         text: &str,
         placeholders: &mut Placeholders,
@@ -80,7 +80,7 @@ impl KeyCondition {
     /// Matches conditions, each on a different attribute, to the attributes of the key schema.
     ///
     /// # Errors
-    /// When one is missing, one too many, or one that the key does not allow.
+    /// When a key attribute's condition is missing, superfluous, or not allowed for that attribute.
     pub(crate) fn bind(
         mut conditions: Vec<(String, SortCondition)>,
         hash_names: &[String],
@@ -162,7 +162,7 @@ fn bind_ranges(
 /// Parses a key condition into (attribute, condition) pairs, without checking them against a key schema.
 ///
 /// # Errors
-/// When AWS refuses it for any key.
+/// When AWS rejects the expression whatever the key schema.
 pub(crate) fn parse_unbound(
     text: &str,
     placeholders: &mut Placeholders,
@@ -279,7 +279,7 @@ fn check_first(operator: &str, first: &Operand) -> Result<(), ValidationError> {
     }
 }
 
-/// The one path among the operands, which must be an attribute, and the other operands, which must be values.
+/// Splits operands into the one path, which must be a top-level attribute, and the rest, which must be constants.
 fn attribute_and_values(
     operands: &[&Operand],
     condition: &Condition,

@@ -1,6 +1,6 @@
 //! The kinds of expression, and how AWS begins the message about each.
 //!
-//! Owns the limit on an expression's size. Must not know what any of them means.
+//! Owns the limit on an expression's size. Must not know what an expression means.
 
 use crate::ValidationError;
 

@@ -9,7 +9,7 @@ use super::tree::{Arithmetic, Comparator, Node, NodeId, RawStep, Tree};
 /// An open construct on the parser's stack, waiting for its last operand.
 #[derive(Debug)]
 enum Frame {
-    /// `(`; whether only an operand may stand in it.
+    /// An open `(`, and whether it may contain only an operand and no condition.
     Paren { operand_only: bool },
     /// `name(` and the arguments before the last comma.
     Call(usize, Vec<NodeId>),

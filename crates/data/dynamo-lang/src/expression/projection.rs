@@ -37,7 +37,7 @@ impl Projection {
             .map_err(|what| kind.error(what))
     }
 
-    /// A projection onto `paths`, of which none may lead into another.
+    /// A projection onto `paths`, of which none may be a prefix of another.
     #[must_use]
     pub fn of(paths: Vec<Path>) -> Projection {
         Projection { paths }

@@ -1,4 +1,4 @@
-//! Placeholders replaced: paths and values as evaluation needs them.
+//! Resolves `#name` and `:value` placeholders into paths and values.
 //!
 //! Owns the limit on a path's depth. Must not know which expression a path stands in.
 
@@ -12,7 +12,7 @@ use crate::{AttributeValue, Path, PathStep};
 /// How deep into a document a path may go, its attribute counted.
 const PATH_DEPTH_MAX: usize = 32;
 
-/// Values that an expression holds, each once however often its placeholder stands there.
+/// An expression's constants, each stored once however often its placeholder occurs.
 #[derive(Debug, Default)]
 pub(crate) struct ValueTable<'a> {
     values: Vec<AttributeValue>,
@@ -20,7 +20,7 @@ pub(crate) struct ValueTable<'a> {
 }
 
 impl<'a> ValueTable<'a> {
-    /// The number of the value that `placeholder` stands for.
+    /// Resolves a `:value` placeholder, and returns the value's index in the table.
     pub(crate) fn resolve(
         &mut self,
         placeholder: &'a str,

@@ -74,7 +74,7 @@ impl Arithmetic {
     }
 }
 
-/// A step of a path, by its token.
+/// A parsed component of a document path, as a token index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RawStep {
     /// A bare name.
@@ -119,7 +119,7 @@ pub(crate) struct Tree {
 }
 
 impl Tree {
-    /// Adds a node whose children are there.
+    /// Adds a node whose children are already in the tree.
     pub(crate) fn add(&mut self, node: Node) -> NodeId {
         self.nodes.push(node);
         self.nodes.len() - 1

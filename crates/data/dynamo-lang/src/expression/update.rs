@@ -24,7 +24,7 @@ pub(crate) enum ValueStep {
     Arithmetic(Arithmetic),
 }
 
-/// One change.
+/// One action of an update expression.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Action {
     /// `SET path = …`.
@@ -55,7 +55,7 @@ pub struct Update {
     /// The actions in source order. Their paths do not overlap.
     pub(crate) actions: Vec<Action>,
     pub(crate) values: Vec<AttributeValue>,
-    /// Whether the messages are those of `AttributeUpdates`.
+    /// Whether errors use the wording of the legacy `AttributeUpdates`.
     pub(crate) legacy: bool,
 }
 

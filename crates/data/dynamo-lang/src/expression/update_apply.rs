@@ -16,9 +16,9 @@ use crate::{AttributeValue, Item, Path, PathStep, ValidationError};
 enum Fault {
     /// An operand has the wrong type.
     Type,
-    /// A path that is read leads nowhere.
+    /// An operand's path does not exist in the item.
     Absent,
-    /// A result is no number that can be held.
+    /// An arithmetic result exceeds DynamoDB's number range or precision.
     Number(String),
 }
 

@@ -1,7 +1,7 @@
 //! From the text of an update to an `Update`.
 //!
-//! Owns its grammar and the order of its checks: words section by section, then the paths that are changed, then, from
-//! the last action back to the first, names and values, as AWS does. Must not know any item.
+//! Owns its grammar and the order of its checks: lexical checks clause by clause, then the paths that are changed, then, from the
+//! last action back to the first, names and values, as AWS does. Must not know any item.
 
 use super::condition_builder::{path_required, type_error};
 use super::kind::ExpressionKind;
@@ -48,7 +48,7 @@ enum RawValue {
 #[derive(Debug)]
 struct RawAction {
     section: Section,
-    /// The number of its section's keyword: the second SET has another number than the first.
+    /// Identifies the action's clause, so that a repeated SET clause differs from the first.
     occurrence: usize,
     path: Vec<RawStep>,
     value: RawValue,

@@ -1,4 +1,4 @@
-//! The checks that need only the words of an expression: reserved names, indices, functions and their places.
+//! Lexical checks of an expression: reserved words, list indices, function names, and where each function is allowed.
 //!
 //! Owns the list of functions and the limit on operators. Must not know what placeholders stand for.
 

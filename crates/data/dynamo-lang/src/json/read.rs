@@ -325,7 +325,7 @@ impl<'de> Visitor<'de> for FieldsSeed {
     }
 }
 
-/// A seed that is its own visitor.
+/// Defines a serde `DeserializeSeed` for a scalar, which also serves as its own visitor.
 macro_rules! scalar_seed {
     ($name:ident, $value:ty) => {
         #[derive(Clone, Copy)]

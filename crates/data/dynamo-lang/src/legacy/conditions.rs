@@ -1,6 +1,6 @@
 //! `Expected`, `QueryFilter` and `ScanFilter`.
 //!
-//! Owns their translation to conditions. Must not know how these are evaluated.
+//! Owns the translation of these legacy parameters to conditions. Must not know how conditions are evaluated.
 
 use std::collections::BTreeMap;
 
@@ -155,7 +155,7 @@ fn join(
     condition
 }
 
-/// Adds the steps of one comparison, whose values are checked.
+/// Appends the postfix steps of one legacy comparison, whose values are already validated.
 fn add(condition: &mut Condition, attribute: &str, comparison: &LegacyCondition) {
     let path = Path::top(attribute);
     let first = condition.values.len();

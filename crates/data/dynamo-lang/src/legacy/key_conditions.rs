@@ -13,7 +13,7 @@ use crate::{AttributeValue, KeyCondition, SortCondition, ValidationError};
 /// Whether the values are of the attributes' types is left to the caller.
 ///
 /// # Errors
-/// When AWS refuses it.
+/// When AWS rejects the key conditions.
 pub fn key_conditions(
     conditions: &BTreeMap<String, LegacyCondition>,
     hash_names: &[String],

@@ -1,6 +1,7 @@
 //! `AttributeUpdates`.
 //!
-//! Owns its translation to an update, and which actions take which values. Must not know how updates are carried out.
+//! Owns the translation of `AttributeUpdates` to an update, and which actions take which values. Must not know how updates are
+//! carried out.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;

@@ -53,7 +53,7 @@ impl<'a> Cursor<'a> {
         &self.tokens[(self.at + 1).min(last)].token
     }
 
-    /// The index of the next token, for `place`.
+    /// The index of the next token, used to locate errors.
     pub(super) fn mark(&self) -> usize {
         self.at
     }

@@ -50,7 +50,7 @@ pub struct NamedItem {
 pub enum Naming {
     /// By equality alone, as writes do.
     Equality,
-    /// Also by a list of one value, as reads do.
+    /// By equality, or by an IN list of one value, as reads may.
     OneValue,
 }
 
@@ -97,7 +97,7 @@ pub fn named_item<'a>(
     })
 }
 
-/// Splits `condition` by a key of these attributes, each list in the schema's order.
+/// Chooses the access path for `condition`: key lookups, queries or a scan. The key attributes are listed in schema order.
 ///
 /// # Errors
 /// When lists of values name more than 50 keys or partitions, or one of them twice.
@@ -255,7 +255,7 @@ fn merged<'a>(hashes: &'a [Item], ranges: &'a [Item]) -> impl Iterator<Item = It
     })
 }
 
-/// The step range of each conjunct, from left to right.
+/// The range of postfix steps of each top-level AND term, from left to right.
 fn conjuncts(condition: &Condition) -> Vec<Range<usize>> {
     let starts = starts(&condition.steps);
     let mut found = Vec::new();

@@ -91,7 +91,7 @@ impl Statement {
     /// Parses `text`, whose `?` stand for `parameters` in order; there may be more of these than needed.
     ///
     /// # Errors
-    /// When AWS refuses it.
+    /// When AWS rejects the statement.
     pub fn parse(text: &str, parameters: &[AttributeValue]) -> Result<Statement, ValidationError> {
         let mut cursor = Cursor::new(text, parameters)?;
         let statement = statement(&mut cursor)?;

@@ -44,7 +44,7 @@ const FUNCTIONS: [(&str, usize); 6] = [
 enum Part {
     /// Something to compare.
     Operand(Operand),
-    /// Something true or false, whose steps are added.
+    /// A Boolean subexpression, whose postfix steps are already in the condition builder.
     Condition,
 }
 

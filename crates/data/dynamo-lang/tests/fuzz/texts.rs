@@ -164,7 +164,7 @@ fn sent<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value: &T
     assert_eq!(&postcard::from_bytes::<T>(&bytes).unwrap(), value);
 }
 
-/// The parsers of expressions, and everything that can be done with what they make.
+/// Feeds a text to the expression parsers, and exercises every operation on the parsed results.
 fn try_expressions(text: &str) {
     let item = item();
     if let Ok(condition) = Condition::parse(ConditionKind::Filter, text, &mut placeholders()) {
@@ -186,7 +186,7 @@ fn try_expressions(text: &str) {
     }
 }
 
-/// The parser of statements, and everything that can be done with what it makes.
+/// Feeds a text to the PartiQL parser, and exercises every operation on the parsed result.
 fn try_statement(text: &str) {
     let item = item();
     let names = (["pk".to_owned()], ["sk".to_owned()]);

@@ -21,7 +21,7 @@ impl Image {
     }
 }
 
-/// One change. An image that no tap (stream or backup) requested is there, but empty.
+/// One change of one item. An image that no consumer (stream or backup) requested is present, but empty.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
     /// The earliest restore time that includes this change.

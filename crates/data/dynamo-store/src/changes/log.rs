@@ -38,11 +38,11 @@ pub struct Tap {
 pub struct Taps {
     /// Incremented with each change of the list, so that a delayed older update is ignored.
     pub revision: u64,
-    /// The taps.
+    /// The consumers: streams and backups.
     pub list: Vec<Tap>,
 }
 
-/// Names a shard. A parent's comes before its children's.
+/// Identifies a stream shard. A parent's id sorts before its children's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ShardId {
     /// When it began.
@@ -66,7 +66,7 @@ pub struct Shard {
     pub first: Sequence,
     /// The trim horizon: the first sequence number that the consumer has not released.
     pub kept: Sequence,
-    /// Where it ends; none while it is open.
+    /// The shard's last sequence number; none while it is open.
     pub last: Option<Sequence>,
 }
 
@@ -75,11 +75,11 @@ pub struct Shard {
 pub struct ChangeLog {
     /// The log's consumers.
     pub taps: Taps,
-    /// Their shards, oldest first.
+    /// The consumers' stream shards, oldest first.
     pub shards: Vec<Shard>,
     /// The oldest row that is stored.
     pub(crate) first: Sequence,
-    /// Where the next change goes.
+    /// The sequence number of the next change.
     pub next: Sequence,
     /// The change log's clock: no change so far has a later timestamp, and no later write gets an earlier one.
     pub clock_ms: u64,
@@ -133,7 +133,7 @@ impl ChangeLog {
         self.taps = taps;
     }
 
-    /// Closes the open shards at the next row, and returns them.
+    /// Closes the open stream shards at the next sequence number, and returns them.
     pub(super) fn close_all(&mut self) -> Vec<Shard> {
         let open = self.shards.iter_mut().filter(|shard| shard.last.is_none());
         open.map(|shard| {

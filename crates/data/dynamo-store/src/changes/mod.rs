@@ -1,10 +1,11 @@
-//! The changes of a partition's items, in order, for those who tap them: streams and backups.
+//! A partition's ordered change log. Its consumers (taps) are streams and backups.
 //!
 //! Invariants
-//! - A change is written in the batch that writes its item. A partition without an open tap writes none.
-//! - Sequences have no gaps. Both halves of a split count on from where it was made, and the lower one keeps what came before.
-//! - The stamps of one item never fall, and all changes of a transaction have the same stamp.
-//! - A change stays until every tap has released it.
+//! - A change is written in the batch that writes its item. A partition without an open consumer writes none.
+//! - Sequence numbers have no gaps. After a split, both halves continue from the same number, and the lower half keeps the
+//!   earlier changes.
+//! - The timestamps of one item never fall, and all changes of a transaction have the same timestamp.
+//! - A change stays until every consumer has released it.
 
 mod change;
 mod log;

@@ -36,7 +36,7 @@ pub struct Extent {
     pub log: ChangeLog,
     /// No future change will have a timestamp below this. A prepared transaction holds it behind the change log's clock.
     pub settled_ms: u64,
-    /// Entries that no global index has confirmed.
+    /// The number of queued GSI updates that are not yet acknowledged.
     pub outbox: u64,
 }
 
@@ -149,11 +149,11 @@ impl Partition {
             .transpose()
     }
 
-    /// A page of items from a row on, each as an insert change; and the row at which the table goes on, here or in the next
-    /// partition. A table's first row is eight zeros.
+    /// Exports a page of items as insert changes, starting at a row key. Also returns the key to resume at, which may be in the
+    /// next partition. A table's first key is eight zero bytes.
     ///
     /// # Errors
-    /// When the row belongs elsewhere, or the store failed.
+    /// When the row belongs to another partition, or the store failed.
     pub fn copy_from(&self, row: &[u8]) -> Result<(Vec<Change>, Option<Vec<u8>>), ReadError> {
         let mut items = Vec::new();
         let next = self.page_from(row, |key, image| {
@@ -169,7 +169,7 @@ impl Partition {
         Ok((items, next))
     }
 
-    /// Hands over the key and the image of each item in a page. Returns the row at which the table goes on.
+    /// Passes the key and image of each item in a page to a callback. Returns the row key to resume at.
     pub(crate) fn page_from(
         &self,
         row: &[u8],

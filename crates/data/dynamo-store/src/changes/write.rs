@@ -1,4 +1,4 @@
-//! Effects that append to a partition's change log, and trim it.
+//! Applies the Raft log entries that append to a partition's change log, and trim it.
 
 use super::change::{Change, Entry, Image};
 use super::log::{ChangeLog, Sequence, TapId, Taps};
@@ -10,7 +10,7 @@ use crate::record;
 use crate::spec::{PartitionId, SourceId};
 use crate::work::Work;
 
-/// Maximum change log rows that one effect deletes, since client writes wait behind it.
+/// Maximum change log rows that one Raft log entry deletes, since client writes wait behind it.
 const SWEPT_MAX: u64 = 2_048;
 
 /// Appends a row to the change log.
@@ -120,7 +120,8 @@ impl Work<'_> {
         Outcome::Applied
     }
 
-    /// Ends the open shards, and begins a child of each in both halves. Returns the upper half's log.
+    /// On a partition split, closes the open stream shards, and opens a child of each in both halves. Returns the upper half's
+    /// change log.
     pub(crate) fn split_changes(&mut self, right: PartitionId) -> ChangeLog {
         if !self.head.log.is_used() {
             return ChangeLog::default();

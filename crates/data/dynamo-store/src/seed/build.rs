@@ -74,7 +74,7 @@ impl Unsorted {
 pub struct Seeds {
     folder: PathBuf,
     items: Sorted,
-    /// Rows of global indexes, each behind its index's number. They become `of_indexes` when the table has been read.
+    /// GSI rows, each prefixed with its index's number. They become `of_indexes` once the base table has been read.
     derived: Option<Sorter>,
     of_indexes: Sorted,
     bytes: BTreeMap<Option<u16>, u64>,
@@ -204,10 +204,10 @@ fn is_in(spec: &PartitionSpec, key: &[u8]) -> bool {
     position_of(key).is_some_and(|position| spec.range.contains(position))
 }
 
-/// The rows of one partition's local indexes and item collections. They stand behind all its items.
+/// The rows of one partition's local indexes and item collections. They sort after all its items.
 struct LocalRows {
     rows: Sorter,
-    /// The row of the last item's collection, and its bytes so far.
+    /// The key of the current item collection's size row, and the collection's bytes so far.
     collection: (Vec<u8>, u64),
 }
 

@@ -1,7 +1,7 @@
-//! Turns the items of a table that serves into the rows of a global index that is added to it.
+//! Builds the rows for bulk loading a new GSI from the items of a live table.
 //!
-//! Invariant: a partition gives rows only once its writes go to the index's outbox too. So the rows, followed by the outbox, give
-//! the right index, whatever was written while they were read.
+//! Invariant: a partition supplies backfill rows only once its writes go to the index's outbox too. So the rows, followed by the
+//! outbox, give the right index, whatever was written while they were read.
 
 use std::path::{Path, PathBuf};
 
@@ -21,7 +21,7 @@ pub struct IndexRows {
     rows: Vec<(Bytes, Bytes)>,
     /// The size of the items that were read, also of those that are not in the index.
     pub table_bytes: u64,
-    /// The row at which the table goes on, here or in the next partition.
+    /// The row key to resume at, which may be in the next partition.
     pub next: Option<Vec<u8>>,
 }
 
@@ -30,7 +30,7 @@ impl Partition {
     /// know the index.
     ///
     /// # Errors
-    /// When the row belongs elsewhere, or the store failed.
+    /// When the row belongs to another partition, or the store failed.
     pub fn index_rows(&self, index: u16, row: &[u8]) -> Result<Option<IndexRows>, ReadError> {
         let spec = self.spec();
         let Some(index) = spec.global_index(index) else {

@@ -31,7 +31,7 @@ pub struct SeedPart {
 }
 
 impl SeedPart {
-    /// Whether the seed ends with this part.
+    /// Whether this is the bulk load's last batch.
     #[must_use]
     pub fn is_last(&self) -> bool {
         self.totals.is_some()

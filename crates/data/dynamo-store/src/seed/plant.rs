@@ -1,6 +1,7 @@
-//! Bulk loads a partition from its seed.
+//! Bulk loads a partition from sorted rows (its seed).
 //!
-//! Invariant: until all rows are durable the head says that the partition is being removed. So a crash leaves nothing of it.
+//! Invariant: until all rows are durable the partition's stored status says that it is being removed. So a crash leaves nothing
+//! of it.
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
@@ -20,11 +21,11 @@ const SYNC_EVERY_BYTES: usize = 2 << 20;
 const REST_FACTOR: u32 = 2;
 
 impl Store {
-    /// Bulk loads a partition from a seed, atomically and durably. Like the right half of a split, it has no applied log position
-    /// and a generation above 0. A seed has no TTL index: `SetIndexes` builds it. Blocks.
+    /// Bulk loads a partition from sorted rows (a seed), atomically and durably. Like the right half of a split, it has no
+    /// applied log position and a generation above 0. A seed has no TTL index: `SetIndexes` builds it. Blocks.
     ///
     /// # Errors
-    /// As `create`; when parts are missing or do not belong here; when the database fails.
+    /// As `create`; when batches are missing or do not belong to this partition; when the database fails.
     pub fn plant(
         &self,
         id: PartitionId,
@@ -65,7 +66,7 @@ impl Inner {
             // The last file may be torn. The database removes files that it has not ingested at its next start.
             return Err(error);
         }
-        // Intact files are ingested even if the seed is incomplete, so that their space comes back without a restart.
+        // Intact files are ingested even if the bulk load is incomplete, so that their space comes back without a restart.
         self.shared.sync_ahead()?;
         files.finish()?;
         let totals = totals?;

@@ -71,7 +71,7 @@ impl Sorter {
     }
 }
 
-/// The first row that a run has left. Of equal keys the earlier run's comes first.
+/// The next row of one sorted run, for the merge. For equal keys, the earlier run's row comes first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct First {
     key: Vec<u8>,

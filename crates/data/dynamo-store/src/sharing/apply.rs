@@ -1,4 +1,4 @@
-//! Applies the effects of global tables, on every replica.
+//! Applies the Raft log entries of global tables, on every replica.
 
 use serde::de::DeserializeOwned;
 
@@ -14,7 +14,7 @@ use crate::record;
 use crate::spec::ItemKey;
 use crate::work::Work;
 
-/// Maximum replication queue rows that one effect deletes, since client writes wait behind it.
+/// Maximum replication queue rows that one Raft log entry deletes, since client writes wait behind it.
 const SWEPT_MAX: u64 = 2_048;
 
 impl Work<'_> {
@@ -108,7 +108,7 @@ impl Work<'_> {
         Ok(())
     }
 
-    /// Stamps a write of this region, and queues it for the others.
+    /// Timestamps a local write, and queues it for replication to the other regions.
     pub(crate) fn stamp_own(&mut self, write: &WriteEffect, lineage: Lineage) {
         let sharing = &mut self.head.sharing;
         if !sharing.is_used() {
@@ -171,7 +171,7 @@ impl Work<'_> {
             let key = &write.key.0;
             let here: Option<(Stamp, Lineage)> = self.value(Space::Stamps, key)?;
             let is_new = lineage.number() > here.as_ref().map_or(0, |(_, here)| here.number());
-            // The horizon may have moved since the leader evaluated the effect.
+            // The tombstone horizon, below which writes are ignored, may have advanced since the leader evaluated this entry.
             if !self.head.sharing.prefers(stamp, &lineage, here) {
                 continue;
             }
@@ -259,7 +259,7 @@ impl Work<'_> {
             return Ok(());
         }
         self.remove(self.row(Space::Marks, key));
-        // A ballot must never be given out twice, so in strong mode the stamp of a deleted item stays.
+        // A Paxos ballot must never be reused, so in strong mode a deleted item's version metadata stays.
         if !self.head.sharing.plan.is_strong && self.get(&self.row(Space::Items, key))?.is_none() {
             self.remove(self.row(Space::Stamps, key));
         }

@@ -1,4 +1,4 @@
-//! The effects of global tables, and how a leader makes those that write items.
+//! The Raft log entries (effects) of global table replication, and how a leader builds those that write items.
 
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +20,7 @@ use crate::write::{WriteAnswer, WriteOp};
 pub enum ShareEffect {
     /// Sets the replication plan: its revision, and the plan.
     Plan(u64, Plan),
-    /// Raises the clock and the horizon.
+    /// Advances the partition's hybrid clock, and its horizon for purging tombstones.
     Settle {
         /// The highest clock that another region has reported.
         clock: Time,
@@ -38,14 +38,14 @@ pub enum ShareEffect {
         /// The keys that remain to be copied.
         rest: Option<Span>,
     },
-    /// Removes these tombstones if they are below the horizon, and rows of the queue that every peer has.
+    /// Purges these tombstones if every region has received them, and the replication queue rows that every peer has.
     Sweep {
         /// The keys of the tombstones.
         marks: Vec<ItemKey>,
         /// After this sweep, no tombstone older than this time remains.
         swept: Time,
     },
-    /// Versions from a peer; made by `merge`.
+    /// Applies item versions replicated from a peer region; built by `merge`.
     Merge(MemberId, Vec<(Stamp, Lineage, WriteEffect)>),
     /// Paxos promise for one of this region's ballots: lower ballots are rejected from here on. Refused unless the ballot is the
     /// highest so far.
@@ -119,7 +119,7 @@ impl Partition {
     /// Builds the effect that stores a version chosen by Paxos as the item's value. The latch is held as for `merge`.
     ///
     /// # Errors
-    /// When the key belongs elsewhere, or the store failed.
+    /// When the key belongs to another partition, or the store failed.
     pub fn choose(
         &self,
         now_ms: u64,

@@ -1,10 +1,11 @@
 //! The replication state of a global table's partition (`docs/design/dynamodb-global.md`).
 //!
 //! Invariants
-//! - A write gets its stamp, and its place in the queue for other regions, in the batch that writes its item.
-//! - The clock is at or above every stamp here. So an own write has a higher stamp than all before it in the queue, and wins
-//!   over what it replaced.
-//! - A tombstone is purged only below the horizon, and no write below the horizon is applied.
+//! - A write gets its timestamp, and its entry in the replication queue, in the batch that writes its item.
+//! - The partition's clock is at or above every stored timestamp. So a local write's timestamp exceeds all earlier ones in the
+//!   queue, and the write wins over the version that it replaced.
+//! - A tombstone is purged only below the horizon, the time up to which every region has every write. No write below the horizon
+//!   is applied.
 
 mod apply;
 mod effect;

@@ -77,7 +77,7 @@ impl PartitionSnapshot<'_> {
         })
     }
 
-    /// Visits the span's first keys that have a row in one of the spaces. The rest may lie in the next partition.
+    /// Visits the first page of keys in `span` that have a row of one of the given kinds. The rest may lie in the next partition.
     fn page<T>(
         &self,
         spaces: &[Space],
@@ -151,7 +151,7 @@ impl Partition {
         self.inner.state().head.sharing.plan.is_strong
     }
 
-    /// A page of the queue. It is empty at the queue's end, and where the queue is no longer stored.
+    /// A page of the cross-region replication queue. It is empty at the queue's end, and where the queue is already trimmed.
     ///
     /// # Errors
     /// When the store failed.
@@ -175,7 +175,7 @@ impl Partition {
     /// A page of items, and of deletes that still have their tombstones.
     ///
     /// # Errors
-    /// When the span begins elsewhere, or the store failed.
+    /// When the key range begins in another partition, or the store failed.
     pub fn versions(&self, span: &Span) -> Result<KeyPage<Version>, ReadError> {
         self.db_snapshot()?
             .page(&[Space::Items, Space::Marks], span, |db_snapshot, key| {
@@ -195,7 +195,7 @@ impl Partition {
             })
     }
 
-    /// A page of the ballots that were promised and are not known to be over.
+    /// A page of the Paxos ballots that this region has promised, and whose rounds may still be open.
     ///
     /// # Errors
     /// As `versions`.
@@ -206,7 +206,7 @@ impl Partition {
             })
     }
 
-    /// A page of the ballots that were accepted here, and that some region may lack.
+    /// A page of the Paxos ballots that this region has accepted, and that another region may lack.
     ///
     /// # Errors
     /// As `versions`.
@@ -222,7 +222,7 @@ impl Partition {
             })
     }
 
-    /// Whether a version in strong mode follows a write that is not here yet.
+    /// Whether a version in strong mode arrived out of order: the item's preceding write is not yet applied locally.
     ///
     /// # Errors
     /// When the store failed.
@@ -244,7 +244,7 @@ impl Partition {
     /// Reads an item's Paxos state in strong mode.
     ///
     /// # Errors
-    /// When the key belongs elsewhere, or the store failed.
+    /// When the key belongs to another partition, or the store failed.
     pub fn register(&self, key: &ItemKey) -> Result<Register, ReadError> {
         let db_snapshot = self.db_snapshot()?;
         if !db_snapshot.state.spec().range.contains(key.position()) {

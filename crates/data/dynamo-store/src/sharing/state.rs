@@ -30,7 +30,7 @@ pub struct Plan {
     pub peers: BTreeSet<MemberId>,
     /// The number of replicas that have left.
     pub departed: usize,
-    /// Whether a write needs a second region.
+    /// Whether the table has multi-region strong consistency: a write needs a second region's vote.
     pub is_strong: bool,
     /// How local writes are handled.
     pub stance: Stance,
@@ -50,30 +50,30 @@ pub struct Peer {
 pub struct Sharing {
     /// The plan's revision, so that a delayed older plan is ignored.
     pub revision: u64,
-    /// The plan.
+    /// The replication plan.
     pub plan: Plan,
     /// Each peer's replication progress.
     pub peers: BTreeMap<MemberId, Peer>,
-    /// Every later write has a stamp above this.
+    /// The hybrid clock: every later write gets a timestamp above this.
     pub clock: Time,
-    /// Every region has every write with a stamp below this.
+    /// Every region has every write with a timestamp below this.
     pub horizon: Time,
     /// All tombstones older than this time have been purged.
     pub swept: Time,
-    /// The oldest row of the queue that is stored.
+    /// The sequence number of the oldest stored entry of the replication queue.
     pub(super) first: Sequence,
-    /// Where the next write is queued.
+    /// The sequence number of the next write in the replication queue.
     pub next: Sequence,
 }
 
 impl Sharing {
-    /// Whether the table was ever global. Otherwise nothing of this is stored, and writes get no stamps.
+    /// Whether the table was ever global. Otherwise nothing of this is stored, and writes get no conflict resolution timestamps.
     #[must_use]
     pub fn is_used(&self) -> bool {
         self.revision > 0
     }
 
-    /// Whether the partition has yet to apply this plan.
+    /// Whether the partition has yet to apply this replication plan.
     #[must_use]
     pub fn lacks(&self, revision: u64, plan: &Plan) -> bool {
         revision > self.revision && *plan != self.plan
@@ -85,7 +85,7 @@ impl Sharing {
         self.first < self.needed() || self.swept < self.horizon
     }
 
-    /// The oldest row of the queue that a peer lacks.
+    /// The oldest entry of the replication queue that some peer region lacks.
     #[must_use]
     pub fn needed(&self) -> Sequence {
         self.peers
@@ -100,7 +100,7 @@ impl Sharing {
         !self.plan.is_strong && self.plan.stance != Stance::Closed
     }
 
-    /// Whether a version that arrives replaces the one that is here.
+    /// Conflict resolution: whether a version from another region replaces the local one.
     pub(super) fn prefers(
         &self,
         stamp: Stamp,
@@ -115,7 +115,7 @@ impl Sharing {
 
     /// Applies a replication plan. `all` is the key range of a backfill; none when the partition is empty.
     pub(super) fn follow(&mut self, revision: u64, plan: Plan, all: Option<&Span>) {
-        // A lost member may have reached some peers and not others: all of them get everything again.
+        // A departed replica's writes may have reached only some peers, so all peers are backfilled again.
         let copies_again = plan.departed != self.plan.departed;
         self.peers.retain(|member, _| plan.peers.contains(member));
         for member in &plan.peers {
@@ -134,7 +134,8 @@ impl Sharing {
         (self.revision, self.plan) = (revision, plan);
     }
 
-    /// Returns the upper half's state. The lower half keeps the queue: versions may arrive in any order.
+    /// Splits the replication state with its partition, and returns the upper half's. The lower half keeps the queue: versions
+    /// may arrive in any order.
     pub(crate) fn split(&mut self, lower: HashRange, upper: HashRange) -> Sharing {
         let mut born = Sharing {
             first: self.next,

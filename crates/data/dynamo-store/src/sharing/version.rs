@@ -1,4 +1,4 @@
-//! An item as regions pass it on, and what orders its versions.
+//! Item versions in cross-region replication, and the timestamps and ballots that order them.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +41,7 @@ pub struct Ballot {
     pub member: MemberId,
 }
 
-/// How a version came to be in strong mode. Empty in eventual mode.
+/// A version's Paxos history: its ballot, and the writes that it includes. Empty in an eventually consistent global table.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lineage {
     /// The Paxos ballot that proposed the version.
@@ -86,7 +86,7 @@ impl Version {
     }
 }
 
-/// A write that waits for other regions.
+/// A write in the queue for replication to other regions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Queued {
     /// When it was made, by this region's own clock.
@@ -109,6 +109,6 @@ pub struct Register {
     pub promised: Ballot,
     /// The version of the highest ballot that was accepted or is known to be chosen.
     pub accepted: Version,
-    /// The lineage of the version that readers see.
+    /// The Paxos history of the committed version, which readers see.
     pub chosen: Lineage,
 }

@@ -1,4 +1,4 @@
-//! Changes for taps: over splits, snapshots and starts, with their stamps.
+//! Tests of the change log and its timestamps across splits, snapshots and restarts.
 
 use super::fixture::*;
 

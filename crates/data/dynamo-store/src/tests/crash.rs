@@ -17,7 +17,7 @@ pub(crate) fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// Effects of all kinds, as a leader makes them.
+/// Raft log entries of all kinds, as a leader builds them.
 fn effects() -> Vec<Vec<u8>> {
     let home = Home::open();
     let leader = home.base(1);

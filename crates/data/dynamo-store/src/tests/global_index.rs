@@ -1,4 +1,4 @@
-//! The outbox of a base partition and what an index partition makes of it.
+//! Tests of GSI propagation, from a base partition's outbox to an index partition.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Partitions that are made from seeds.
+//! Tests of bulk loading partitions.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Snapshots: the same rows elsewhere, and no state at all from a bad one.
+//! Tests of Raft snapshots: an install reproduces the rows, and a corrupt one leaves no state.
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -61,7 +61,7 @@ fn only_the_range_is_in_it() {
     apply(&left, &split.encode());
     let right = home.store.partition(PartitionId(2)).unwrap().unwrap();
     apply(&right, &Effect::TrimOutbox { upto: 1 }.encode());
-    // A replica that has not heard of the split takes the left side alone, and then makes place for the right.
+    // A replica that missed the split installs only the left half's snapshot, which frees the range for the right half.
     let other = Home::open();
     let lagging = other.base(1);
     for (from, to) in [(&left, Some(lagging)), (&right, None)] {

@@ -1,4 +1,4 @@
-//! The group that holds the engines' groups.
+//! The parent cgroup of the engines' cgroups.
 //!
 //! A group with processes cannot hand controllers to its children (cgroup v2's "no internal processes" rule). So Quorate's processes
 //! move into a leaf first:
@@ -36,18 +36,18 @@ pub enum Unlimited {
     /// The host has only cgroup v1, or none.
     #[error("cgroup v2 is not mounted")]
     NoHierarchy,
-    /// The kernel lacks a controller, or the group was not given it.
+    /// The kernel lacks this cgroup controller, or it was not delegated to our cgroup.
     #[error("Quorate's control group lacks the {0} controller of cgroup v2")]
     NoController(&'static str),
-    /// The group is not Quorate's own, as in a login session.
+    /// Quorate shares its cgroup with other processes, as in a login session.
     #[error("Quorate shares its control group with other programs")]
     Shared,
-    /// The group is read-only, or another account's.
+    /// The cgroup is read-only, or another account's.
     #[error("Quorate cannot change its control group: {0}")]
     Refused(#[from] io::Error),
 }
 
-/// The group that Quorate was started in.
+/// The cgroup that Quorate was started in.
 pub(crate) fn own_group() -> Result<PathBuf, Unlimited> {
     let root = super::mount_point(&fs::read_to_string("/proc/self/mounts")?)
         .ok_or(Unlimited::NoHierarchy)?;

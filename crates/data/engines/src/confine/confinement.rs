@@ -40,7 +40,7 @@ pub struct Confinement {
 }
 
 impl Confinement {
-    /// The home that a path lies in.
+    /// The engine's working folder (home) that contains a path, if any.
     pub(crate) fn home_of<'p>(&self, path: &'p Path) -> Option<&'p Path> {
         path.ancestors()
             .find(|home| home.ancestors().nth(2) == Some(&self.node))

@@ -34,10 +34,11 @@ pub struct Mechanisms {
 }
 
 impl Mechanisms {
-    /// Has a guard try each confinement mechanism on itself. Changes nothing on the host. Blocks for some milliseconds.
+    /// Has a guard subprocess try each confinement mechanism on itself. Changes nothing on the host. Blocks for some
+    /// milliseconds.
     ///
     /// # Errors
-    /// If the guard cannot be run.
+    /// If the guard subprocess cannot be run.
     pub fn probe(guard: &GuardProgram) -> io::Result<Mechanisms> {
         Ok(serde_json::from_str(&said_by(&mut guard.probe())?)?)
     }

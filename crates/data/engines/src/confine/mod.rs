@@ -1,10 +1,11 @@
-//! Keeps an engine from everything that is not its own (`docs/reference/confinement.md`).
+//! Sandboxes each engine, so that it cannot reach the files and processes of others (`docs/reference/confinement.md`).
 //!
-//! A node finds out once which [`Mechanisms`] the kernel grants it. Its [`Confinement`] then gives each guard a sandbox.
+//! A node finds out once which [`Mechanisms`] the kernel grants it. Its [`Confinement`] then gives each engine's supervisor
+//! process (guard) a sandbox.
 //!
 //! Invariants
-//! - A guard applies all requested mechanisms, or starts nothing.
-//! - The guard stays outside of Landlock's domain and of the seccomp filter.
+//! - The supervisor process (guard) applies all requested confinement mechanisms, or starts nothing.
+//! - The supervisor process (guard) stays outside of Landlock's domain and of the seccomp filter.
 //! - Nothing here knows which engine runs.
 
 mod confinement;

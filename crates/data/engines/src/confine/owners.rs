@@ -10,7 +10,7 @@ use crate::folder::fnv1a;
 
 /// The uids for per-resource accounts: above the ranges that useradd and systemd assign to users and containers, and below 2³¹.
 pub(crate) const IDS: Range<u32> = 0x7000_0000..0x7F00_0000;
-/// Matches every [`name`].
+/// A regular expression for every per-resource account name that [`name`] generates.
 pub const NAME_PATTERN: &str = "^quorate-7[0-9a-f]{7}$";
 
 pub(crate) fn id_of(home: &Path) -> u32 {
@@ -22,7 +22,8 @@ pub(crate) fn name(uid: u32) -> String {
     format!("quorate-{uid:08x}")
 }
 
-/// Gives a member's folder to `owner`, unless it is theirs or missing. A mounted volume shows the right owner by itself.
+/// Recursively chowns a member's folder to `owner`, unless it is missing or has that owner. A mounted volume shows the right
+/// owner by itself.
 pub(crate) fn adopt(home: &Path, owner: (u32, u32)) -> io::Result<()> {
     let top = match fs::metadata(home) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),

@@ -1,4 +1,4 @@
-//! The sandbox of one guarded command.
+//! The sandbox of one supervised command.
 
 use std::io;
 use std::path::PathBuf;
@@ -20,12 +20,12 @@ pub(crate) struct Sandbox {
     pub(crate) own: Vec<PathBuf>,
     /// The node's folders that the command may read.
     pub(crate) shared: Vec<PathBuf>,
-    /// The host's programs, libraries and settings. An engine in a root has the root's instead.
+    /// The host's programs, libraries and settings. An engine in an unpacked image has the image's instead.
     pub(crate) programs: Vec<PathBuf>,
 }
 
 impl Sandbox {
-    /// Prepares the step by which a child of this process restricts itself for good.
+    /// Builds the closure with which a child process irreversibly applies "no new privileges", Landlock and seccomp to itself.
     pub(crate) fn restriction(
         &self,
     ) -> io::Result<impl FnOnce() -> io::Result<()> + Send + Sync + use<>> {

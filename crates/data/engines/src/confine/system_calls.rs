@@ -104,7 +104,7 @@ fn absent(calls: &[i64]) -> BpfProgram {
         jf: 0,
         k,
     };
-    // Each test jumps over the later ones and the ALLOW.
+    // On a match, each BPF comparison jumps over the remaining ones and the ALLOW instruction.
     let count = calls.len() as u8;
     let mut program = vec![
         step(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, 0),

@@ -1,4 +1,4 @@
-//! The guard's command line, which is written and read by this crate alone.
+//! The command line of the guard, an engine's supervisor process. It is written and read by this crate alone.
 //!
 //! `guard [--account UID:GID] [--lock FILE] [--cgroup DIR] [--workdir DIR] [--lease NS]`
 //! `[--root DIR [--show DIR]… [--beside DIR --at DIR]]`
@@ -14,7 +14,7 @@ use crate::root::{Beside, MountView};
 
 pub(super) const PROBE: &str = "--probe";
 
-/// The guard's command-line arguments.
+/// The command-line arguments of the guard, an engine's supervisor process.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct GuardArgs {
     /// User and group to become before the engine starts.

@@ -1,4 +1,4 @@
-//! The node's end of a guard.
+//! Starts and controls a guard, the process that supervises an engine for its node.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -20,7 +20,7 @@ use crate::clock::Deadline;
 use crate::folder::socket_base;
 use crate::root::MountView;
 
-/// How a node starts a guard: the program, and the arguments that make it one.
+/// The program and arguments with which a node starts an engine's supervisor process (guard).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GuardProgram {
     program: PathBuf,
@@ -40,7 +40,8 @@ impl GuardProgram {
         }
     }
 
-    /// Starts guards from the running executable with the argument `guard`, even if its file has been replaced since.
+    /// Starts supervisor processes from the running executable with the argument `guard`, even if its file has been replaced
+    /// since.
     #[must_use]
     pub fn own() -> GuardProgram {
         GuardProgram::new("/proc/self/exe", [OsString::from("guard")])
@@ -53,8 +54,8 @@ impl GuardProgram {
         command
     }
 
-    /// A command that enters a root and runs a program there as the account. The guard execs the program, so nothing supervises
-    /// it.
+    /// A command that enters an engine root (unpacked image) and runs a program there as the account. The guard execs the
+    /// program, so nothing supervises it.
     pub(crate) fn run_inside(
         &self,
         account: &EngineAccount,
@@ -77,7 +78,7 @@ impl GuardProgram {
     }
 }
 
-/// A signal that a guard hands on to its engine's first process.
+/// A signal that the supervisor (guard) forwards to the engine's main process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Signal {
     /// SIGHUP: read the configuration again.
@@ -130,10 +131,10 @@ impl Signal {
     }
 }
 
-/// A command to be run below a guard.
+/// A command to run under a supervisor process (guard).
 #[derive(Debug)]
 pub struct GuardedCommand<'a> {
-    /// The guard's program.
+    /// The supervisor's program.
     pub guard: &'a GuardProgram,
     /// The account that it runs as.
     pub account: &'a EngineAccount,
@@ -145,7 +146,7 @@ pub struct GuardedCommand<'a> {
     pub lock: Option<PathBuf>,
     /// The control group that it joins.
     pub cgroup: Option<PathBuf>,
-    /// The guard kills the command at this deadline, unless the lease is renewed.
+    /// The lease deadline. Unless it is renewed, the supervisor then freezes the command, and kills it after a grace period.
     pub lease: Option<Deadline>,
     /// Where the output of the command goes.
     pub output: File,
@@ -154,7 +155,7 @@ pub struct GuardedCommand<'a> {
 }
 
 impl GuardedCommand<'_> {
-    /// Starts the guard and its command. Must be called within a tokio runtime.
+    /// Starts the supervisor process and its command. Must be called within a tokio runtime.
     pub async fn spawn(self) -> io::Result<Guarded> {
         self.account.adopt(&self.workdir)?;
         let sockets = socket_base(self.account);
@@ -204,7 +205,7 @@ impl GuardedCommand<'_> {
     }
 }
 
-/// A running guard. Dropping it closes the pipe, which kills what the guard guards.
+/// A running supervisor process (guard). Dropping this closes its pipe, which kills the supervised processes.
 #[derive(Debug)]
 pub struct Guarded {
     child: Child,
@@ -215,12 +216,12 @@ pub struct Guarded {
 }
 
 impl Guarded {
-    /// Splits the handle into a waiter for the guard's exit, and the pipe that keeps the guard alive.
+    /// Splits the handle into a waiter for the guard process's exit, and the pipe that keeps the guard alive.
     pub(crate) fn split(self) -> (GuardWait, GuardPipe) {
         (GuardWait(self.child), self.pipe)
     }
 
-    /// Waits until nothing of the guard's tree is left. Dropping the future kills the tree.
+    /// Waits until the supervisor and all its descendant processes have exited. Dropping the future kills them.
     pub async fn wait(self) -> GuardExit {
         let (mut wait, pipe) = self.split();
         let exit = wait.wait().await;
@@ -229,12 +230,12 @@ impl Guarded {
     }
 }
 
-/// A handle for awaiting a guard's exit.
+/// A handle for awaiting the exit of an engine's supervisor process.
 #[derive(Debug)]
 pub(crate) struct GuardWait(Child);
 
 impl GuardWait {
-    /// Waits until nothing of the guard's tree is left.
+    /// Waits until the supervisor and all its descendant processes have exited.
     pub(crate) async fn wait(&mut self) -> GuardExit {
         match self.0.wait().await {
             Ok(status) => match status.code() {
@@ -246,7 +247,7 @@ impl GuardWait {
     }
 }
 
-/// The node's end of the pipe to a guard.
+/// The node's end of the command pipe to an engine's supervisor process.
 #[derive(Debug)]
 pub(crate) struct GuardPipe(OwnedFd);
 
@@ -261,7 +262,7 @@ impl GuardPipe {
         self.send(Command::Signal(signal))
     }
 
-    /// Kills the whole tree. Never blocks.
+    /// Kills the engine's whole process tree. Never blocks.
     pub(crate) fn kill(&self) -> bool {
         self.send(Command::Kill)
     }
@@ -272,7 +273,7 @@ impl GuardPipe {
     }
 }
 
-/// Why a guard ended.
+/// Why an engine's supervisor process exited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GuardExit {
     /// The command ended by itself with this status.
@@ -281,11 +282,11 @@ pub enum GuardExit {
     Signaled(u8),
     /// The lease deadline passed.
     LeaseLapsed,
-    /// The pipe was closed.
+    /// The node's command pipe to the guard process was closed.
     NodeGone,
     /// The command could not be started; the output says why.
     NotStarted,
-    /// Another guard holds the lock.
+    /// Another guard process holds the folder's lock file.
     Locked,
     /// Killed at the node's request.
     Killed,

@@ -1,4 +1,4 @@
-//! The node's commands to a running guard, one per line.
+//! The node's commands to an engine's supervisor process (guard), one per line.
 //!
 //! `lease NS` (absolute `CLOCK_BOOTTIME`), `lease none`, `signal NAME`, `kill`.
 
@@ -7,7 +7,7 @@ use super::client::Signal;
 /// The longest line; a longer one is dropped.
 const LINE_BYTES_MAX: usize = 256;
 
-/// One line from the node.
+/// One command from the node to an engine's supervisor process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Command {
     /// The engine may run until this `CLOCK_BOOTTIME`, or without end.

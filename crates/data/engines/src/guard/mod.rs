@@ -9,9 +9,9 @@
 //!
 //! Invariants
 //! - The guard exits only when no process below it is left.
-//! - It holds an exclusive lock on the member's lock file for as long as it lives, so that two
-//!   guards never serve one folder.
-//! - It knows nothing of databases: any command can stand in the engine's place.
+//! - The guard process holds an exclusive lock on the member's lock file for as long as it lives, so that two guards never serve
+//!   one folder.
+//! - The guard process knows nothing of databases: any command can stand in the engine's place.
 
 mod args;
 mod client;

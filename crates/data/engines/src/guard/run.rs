@@ -75,7 +75,7 @@ fn run_in_place(args: &GuardArgs) -> io::Error {
     }
 }
 
-/// Enters the root and the namespaces that the engine is to run in.
+/// Enters the root file system and the namespaces that the engine is to run in.
 fn take_view(args: &GuardArgs) -> io::Result<()> {
     let sandbox = args.sandbox.as_ref();
     let mechanisms = sandbox
@@ -107,7 +107,7 @@ fn become_account(args: &GuardArgs) -> io::Result<()> {
     Ok(())
 }
 
-/// A guard whose engine runs.
+/// The supervisor process's state while its engine runs.
 struct Guard {
     engine: Pid,
     signals: SignalFd,
@@ -187,8 +187,7 @@ impl Guard {
         Ok(guard)
     }
 
-    /// Watches until the engine ends or must end, leaves nothing below, and returns the exit
-    /// status.
+    /// Supervises the engine until it exits or must be killed, kills all remaining descendants, and returns the exit status.
     fn watch(mut self) -> u8 {
         let verdict = loop {
             if let Some(verdict) = self.enforce_lease().or_else(|| self.wait_once()) {
@@ -246,7 +245,8 @@ impl Guard {
         None
     }
 
-    /// Freezes, thaws or gives up the engine, and sets the timer for the next deadline.
+    /// Freezes the engine when its lease expires, thaws it on renewal, or ends supervision after the grace period. Arms the timer
+    /// for the next deadline.
     fn enforce_lease(&mut self) -> Option<Verdict> {
         let has_passed = |ns: &u64| Deadline::at_boottime_ns(*ns).has_passed();
         let kill_ns = self

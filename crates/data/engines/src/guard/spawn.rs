@@ -1,4 +1,4 @@
-//! Starts the engine below the guard.
+//! Starts the engine as a child of its supervisor process (guard).
 #![allow(unsafe_code)]
 
 use std::io;

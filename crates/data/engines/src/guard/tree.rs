@@ -1,4 +1,4 @@
-//! Finds and kills every process below the guard.
+//! Finds and kills all descendants of the supervisor process (guard).
 //!
 //! Backends of PostgreSQL call setsid, so neither process groups nor sessions hold the tree
 //! together. The guard is its subreaper: whoever loses a parent becomes the guard's own child. So
@@ -29,8 +29,7 @@ pub(super) enum Ended {
     Signal(Signal),
 }
 
-/// Takes the status of every child that has ended; returns that of `engine` when it is among them,
-/// and whether any child is left.
+/// Reaps all exited children. Returns the status of `engine` when it is among them, and whether any child is left.
 pub(super) fn reap(engine: Pid) -> (Option<Ended>, bool) {
     let mut ended = None;
     loop {
@@ -46,8 +45,8 @@ pub(super) fn reap(engine: Pid) -> (Option<Ended>, bool) {
     }
 }
 
-/// Kills everything below the guard and returns when nothing is left, however long that takes: a
-/// process in an uninterruptible wait dies only when its disk answers.
+/// Kills all descendant processes and returns when nothing is left, however long that takes: a process in an uninterruptible wait
+/// dies only when its disk answers.
 pub(super) fn kill_all(engine: Pid, cgroup_kill: Option<&OwnedFd>) {
     let mut pause = ROUND_PAUSE_MIN;
     loop {
@@ -64,15 +63,14 @@ pub(super) fn kill_all(engine: Pid, cgroup_kill: Option<&OwnedFd>) {
     }
 }
 
-/// Signals everything below the guard. A process that has ended meanwhile needs no signal.
+/// Signals all descendant processes. A process that has ended meanwhile needs no signal.
 pub(super) fn signal_all(signal: Signal) {
     for pid in descendants(getpid()) {
         let _ = kill(pid, signal);
     }
 }
 
-/// Everything below a process, nearest first: a parent is killed before it can start another
-/// child.
+/// All descendants of a process, nearest first: a parent is killed before it can start another child.
 pub(crate) fn descendants(of: Pid) -> Vec<Pid> {
     // Reading all of /proc for each engine costs seconds on a host with many, but not every kernel lists children.
     let scanned = (!Path::new("/proc/thread-self/children").exists()).then(children_by_parent);

@@ -33,7 +33,7 @@ const SIMPLE: u8 = 0x80;
 /// How many bytes the first message of `bytes` has; none while that is not known yet.
 ///
 /// # Errors
-/// `()` when there is no message.
+/// `()` when the bytes do not start an LDAP message.
 pub(super) fn message_bytes(bytes: &[u8]) -> Result<Option<usize>, ()> {
     match bytes {
         [] | [SEQUENCE] => Ok(None),
@@ -62,7 +62,7 @@ pub(super) fn read(message: &[u8]) -> Result<Request<'_>, ()> {
     Ok(Request::Bind { id, name, password })
 }
 
-/// The answer to the bind with this number; `why` goes to the engine's log.
+/// Encodes the response to the LDAP bind with this message id; `why` goes to the engine's log.
 pub(super) fn answer(id: &[u8], outcome: Outcome, why: &str) -> Vec<u8> {
     let result = [
         made(ENUMERATED, &[outcome as u8]),
@@ -86,7 +86,7 @@ fn made(tag: u8, content: &[u8]) -> Vec<u8> {
     element
 }
 
-/// The content of the element that `bytes` begin with, and what follows it.
+/// Parses the first BER element of `bytes`. Returns its content, and the remaining bytes.
 fn element(bytes: &[u8], tag: u8) -> Result<(&[u8], &[u8]), ()> {
     let (first, rest) = bytes.split_first().ok_or(())?;
     if *first != tag {

@@ -4,10 +4,10 @@
 //!   client ──TLS──► engine ──bind: user, member, token──► LoginDesk ──► the judge of this node
 //! ```
 //!
-//! PostgreSQL can ask a directory about a clear-text password by itself (`ldap` in `pg_hba.conf`), so the desk answers like
-//! one that knows nothing but binds; MariaDB's plugin asks in the same way. The desk listens on loopback, and answers only
-//! processes of the engines' account or root. No engine outlives its node, so the port that an engine was given stays the
-//! desk's for as long as the engine runs.
+//! PostgreSQL can check a clear-text password against a directory by itself (`ldap` in `pg_hba.conf`), so the login server speaks
+//! LDAP, with binds only; MariaDB's plugin asks in the same way. It listens on loopback, and answers only processes of the
+//! engines' account or root. No engine outlives its node, so the port that an engine was given stays valid for as long as the
+//! engine runs.
 //!
 //! Owns the request format and the check of callers. Must not know what a token is.
 
@@ -45,7 +45,7 @@ pub struct DeskAddress {
     pub member: String,
 }
 
-/// The prefix of the user in the name that an engine asks about.
+/// The prefix of the user in the LDAP bind name (DN) that an engine sends.
 pub const BEFORE_USER: &str = "uid=";
-/// The separator between the user and the member in that name.
+/// The separator between the user and the database member in the LDAP bind name (DN).
 pub const BEFORE_MEMBER: &str = ",ou=";

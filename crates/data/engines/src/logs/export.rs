@@ -14,12 +14,12 @@ pub struct Excerpt {
     pub text: String,
     /// The log's identity, and the position after the text.
     pub end: (u64, u64),
-    /// Bytes before the text that are gone unread; entries, for a log that is no file.
+    /// Bytes before `text` that were trimmed before they were read. For a log that is not a file, the count is of entries.
     pub dropped: u64,
 }
 
 impl EngineLog {
-    /// Splits its text into entries. A statement of several lines stays in one.
+    /// Splits this log's text into entries. A multi-line statement stays in one entry.
     pub fn entries(self, text: &str) -> Vec<String> {
         let mut entries: Vec<String> = Vec::new();
         for line in text.lines() {
@@ -41,7 +41,7 @@ impl EngineLog {
 }
 
 impl LogFolder {
-    /// The text after an earlier excerpt's `end`.
+    /// Reads the log from the `end` position of an earlier excerpt.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -112,7 +112,7 @@ mod tests {
         let first = read((0, 0));
         assert_eq!(first.text, "one\n");
         assert_eq!(read(first.end).end, first.end);
-        // The reads have moved the offset that the clones share.
+        // The reads have moved the file offset, which cloned handles share.
         file.seek(SeekFrom::End(0)).unwrap();
         file.write_all(("o".repeat(99) + "\n").repeat(2_000).as_bytes())
             .unwrap();

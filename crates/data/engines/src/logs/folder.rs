@@ -105,7 +105,7 @@ impl LogFolder {
     /// of the wall clock.
     ///
     /// # Errors
-    /// [`EngineError::Io`]: the logs that come later were not processed.
+    /// [`EngineError::Io`]: the remaining log files were not processed.
     pub fn keep(&self, account: &EngineAccount, now_ms: u64) -> Result<(), EngineError> {
         for log in EngineLog::ALL {
             // The audit plugin limits the size of its log itself.

@@ -1,4 +1,4 @@
-//! Where each hour of a log begins.
+//! An index of the file offsets at which each hour of a server log begins.
 
 use std::fs::File;
 use std::io;
@@ -11,7 +11,7 @@ const HOUR_MS: u64 = 3_600_000;
 /// How many hours are kept: seven days, the most that RDS keeps.
 const KEPT_HOURS: u64 = 7 * 24;
 
-/// The beginning of an hour's text.
+/// The offset in a server log at which one hour's text begins.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Hour {
     /// Hours since the Unix epoch.
@@ -21,7 +21,7 @@ struct Hour {
     before_ms: u64,
 }
 
-/// The hours of one log, oldest first. An hour without text has no entry, unless it is the present one.
+/// The start offset of each hour in a server log, oldest first. An hour without text has no entry, unless it is the present one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Hours(Vec<Hour>);
 
@@ -76,7 +76,7 @@ impl Hours {
         }
     }
 
-    /// Forgets hours that are too old or whose text is gone; whether there were any.
+    /// Drops the index entries of hours that have expired or were trimmed from the log. True if there were any.
     fn forget(&mut self, now: u64, first: u64) -> bool {
         let ends = self.0.iter().skip(1).map(|next| next.from);
         let gone = |(hour, end): (&Hour, u64)| end <= first || hour.hour + KEPT_HOURS < now;
@@ -86,7 +86,7 @@ impl Hours {
         count > 0
     }
 
-    /// The log of `size` bytes in pieces of an hour; the last one was written at `written_ms`.
+    /// Splits a log of `size` bytes into one byte range for each hour. `written_ms` is the time of the log's last write.
     pub(super) fn stretches(&self, size: u64, written_ms: u64) -> Vec<LogStretch> {
         let unnoted = Hour {
             hour: written_ms / HOUR_MS,

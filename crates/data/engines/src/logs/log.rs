@@ -12,7 +12,7 @@ use crate::error::EngineError;
 /// A part of a log that the API lists as a file of its own.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogStretch {
-    /// The beginning of its hour, in milliseconds since the Unix epoch; none where a log is one piece.
+    /// The beginning of its hour, in milliseconds since the Unix epoch; none where the log is not split by hour.
     pub hour_ms: Option<u64>,
     /// Where it begins.
     pub from: u64,
@@ -59,7 +59,7 @@ impl OpenLog {
         })
     }
 
-    /// Its parts, oldest first. None is empty.
+    /// The log's byte ranges that the API lists as files, oldest first. None is empty.
     #[must_use]
     pub fn stretches(&self) -> &[LogStretch] {
         &self.stretches

@@ -9,7 +9,7 @@ const PORTION_BYTES_MAX: u64 = 1 << 20;
 /// Bytes of the longest character.
 const CHAR_BYTES_MAX: usize = 4;
 
-/// A piece of a log.
+/// One page of text read from a server log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Portion {
     /// The text, with invalid UTF-8 replaced.
@@ -64,7 +64,7 @@ pub(super) fn next_line(log: &File, at: u64, to: u64) -> io::Result<u64> {
     Ok(end.map_or(at, |end| at + length(&bytes[..=end])))
 }
 
-/// Reads up to `to`, and no more than a portion.
+/// Reads up to offset `to`, but at most a mebibyte.
 fn read(log: &File, at: u64, to: u64) -> io::Result<Vec<u8>> {
     let count = to.saturating_sub(at).min(PORTION_BYTES_MAX);
     let mut bytes = vec![0; usize::try_from(count).map_err(io::Error::other)?];
@@ -80,7 +80,7 @@ fn read(log: &File, at: u64, to: u64) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Where to cut a line that is longer than a portion: before its last character, which may not be whole.
+/// Where to cut a line that exceeds the read limit: before its last character, which may not be whole.
 fn whole_chars(bytes: &[u8]) -> usize {
     let is_start = |at: &usize| bytes[*at] & 0b1100_0000 != 0b1000_0000;
     let near = bytes.len().saturating_sub(CHAR_BYTES_MAX)..bytes.len();
@@ -103,7 +103,7 @@ mod tests {
         (file, text.len() as u64)
     }
 
-    /// All portions from the beginning on.
+    /// Reads a log from its beginning, page by page.
     fn all(text: &str, lines_max: Option<usize>) -> Vec<String> {
         let (file, to) = log(text);
         let mut at = 0;

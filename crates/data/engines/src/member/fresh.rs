@@ -1,12 +1,12 @@
-//! A fresh copy of a member's data, made beside the one that is there.
+//! Builds a replacement copy of a member's data beside the current one, and swaps them.
 //!
 //! ```text
 //!   ROOT/fresh/data/          as `ROOT/data`: whole, or not there
 //!   ROOT/fresh/member.json    there once the copy is to replace the present one
 //! ```
 //!
-//! Invariant: the current copy is removed only when the fresh one is complete and has its marker. From then on, an interrupted
-//! replacement resumes.
+//! Invariant: the current copy is removed only when the fresh one is complete and has its marker file. From then on, an
+//! interrupted replacement resumes.
 
 use std::fs;
 use std::io;
@@ -19,7 +19,7 @@ use crate::error::EngineError;
 use crate::image::bytes_below;
 
 impl MemberPaths {
-    /// Makes an empty folder for a fresh copy. A server may run on the present one.
+    /// Creates an empty folder for a replacement copy of the data. A server may run on the current copy.
     ///
     /// # Errors
     /// [`EngineError::NoSpaceBeside`] where the file system has no space for another copy of this size; [`EngineError::Io`].
@@ -37,7 +37,7 @@ impl MemberPaths {
         Ok(fresh)
     }
 
-    /// Removes a fresh copy, complete or not.
+    /// Removes the replacement copy of the data, complete or not.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -55,7 +55,7 @@ impl MemberPaths {
     /// server may run on either.
     ///
     /// # Errors
-    /// [`EngineError::Io`], [`EngineError::Unexpected`]: do it again.
+    /// [`EngineError::Io`], [`EngineError::Unexpected`]: the call can be retried.
     pub fn take_fresh(&self, account: &EngineAccount) -> Result<bool, EngineError> {
         let fresh = MemberPaths::new(&self.fresh(), account)?;
         let Some(marker) = MemberMarker::read(&fresh)? else {

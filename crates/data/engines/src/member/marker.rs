@@ -31,7 +31,7 @@ pub enum MemberRole {
     Replica,
 }
 
-/// The content of a member's marker.
+/// The content of the marker file that identifies a member's folder.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberMarker {
     /// The id of the resource that the data belongs to.
@@ -109,7 +109,7 @@ impl MemberMarker {
 mod tests {
     use super::*;
 
-    /// A marker of version 1 as it stands on disks.
+    /// A marker file in format 1, as existing disks have it.
     const VERSION_1: &str = include_str!("../../tests/fixtures/member-v1.json");
 
     fn marker() -> MemberMarker {

@@ -12,8 +12,8 @@
 //!   ROOT/log/postgres.log, and where its hours begin (see `logs`)
 //! ```
 //!
-//! The socket lies elsewhere: a Unix socket's path is at most 107 bytes.
-//! Invariant: `data/` is whole unless `data.rewinding` is there too.
+//! The socket lies outside the member's folder: a Unix socket's path is at most 107 bytes. Invariant: `data/` is complete unless
+//! `data.rewinding` is there too.
 
 use std::fs;
 use std::io;
@@ -37,7 +37,7 @@ pub enum DataState {
     Missing,
     /// A data folder that a server can start on.
     Whole,
-    /// A rewind was begun and not finished: only a fresh copy helps.
+    /// A `pg_rewind` was interrupted, so the data must be copied afresh.
     HalfRewound,
 }
 
@@ -121,7 +121,7 @@ impl MemberPaths {
         self.root().join("fresh")
     }
 
-    /// The folder of a copy on its way to an archive, or from there.
+    /// The staging folder for a backup or a restore.
     pub(super) fn image(&self) -> PathBuf {
         self.root().join("image")
     }
@@ -142,7 +142,7 @@ impl MemberPaths {
         self.root().join("member.json")
     }
 
-    /// The file that the guard of this folder holds a lock on.
+    /// The lock file that the engine's supervisor process (guard) holds.
     #[must_use]
     pub fn lock(&self) -> PathBuf {
         self.folder.lock()

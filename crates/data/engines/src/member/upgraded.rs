@@ -1,4 +1,4 @@
-//! A copy of a member's data in another major version, made beside the one that is there.
+//! A copy of a member's data in another major version, made beside the current data.
 //!
 //! ```text
 //!   ROOT/upgrade/data/          as `ROOT/data`
@@ -49,11 +49,11 @@ impl MemberPaths {
         durable::remove_tree(&self.upgrade()).map_err(failed())
     }
 
-    /// Puts the copy in the place of the present one if it is complete and of this incarnation. No server may run on either. An
-    /// interrupted replacement resumes with [`MemberPaths::take_fresh`].
+    /// Replaces the current data with the upgraded copy, if that is complete and of this incarnation. No server may run on
+    /// either. An interrupted replacement resumes with [`MemberPaths::take_fresh`].
     ///
     /// # Errors
-    /// [`EngineError::Io`], [`EngineError::Unexpected`]: do it again.
+    /// [`EngineError::Io`], [`EngineError::Unexpected`]: the call can be retried.
     pub fn take_upgrade(
         &self,
         incarnation: &str,

@@ -1,8 +1,8 @@
 //! Accounts and their permissions: the ACL file of a server.
 //!
 //! Invariants
-//! - No password stands in it, only SHA-256 digests.
-//! - No client may change what the product rests on, whatever its access string says.
+//! - The ACL file holds no passwords, only their SHA-256 digests.
+//! - No client may change configuration, replication or accounts, whatever its access string says.
 
 use std::fmt::Write;
 
@@ -35,7 +35,8 @@ const RESTRICTED_SINCE: [(RedisFlavour, [u32; 2], &str); 2] = [
     ),
 ];
 
-/// The permissions that Redis's documentation lists for Sentinel, but for PUBLISH: clients that subscribe to `*` would hear it.
+/// The permissions that Redis's documentation lists for Sentinel, but for PUBLISH: clients that subscribe to `*` would see
+/// Sentinel's messages.
 const SENTINEL_PERMISSIONS: &str = "allchannels +multi +slaveof +replicaof +ping +exec +subscribe +config|rewrite +role \
     +info +client|setname +client|kill +script|kill";
 

@@ -51,16 +51,16 @@ impl RedisClient {
     /// A client of the server at `socket`, under `account`. Connects later.
     ///
     /// # Errors
-    /// [`EngineError::Redis`] when the address cannot be one.
+    /// [`EngineError::Redis`] when the address is invalid.
     pub fn new(socket: PathBuf, account: &str, password: &str) -> Result<RedisClient, EngineError> {
         RedisClient::plain(ConnectionAddr::Unix(socket), account, password)
     }
 
-    /// A client of the server that listens there, on this node or on another. Connects later. `ca_pem`: the region's root,
-    /// where the server talks TLS.
+    /// A client of the server at a TCP address, on this node or on another. Connects later. `ca_pem`: the region's root CA, if
+    /// the server uses TLS.
     ///
     /// # Errors
-    /// [`EngineError::Redis`] when the address cannot be one; [`EngineError::Unexpected`] when the root cannot be read.
+    /// [`EngineError::Redis`] when the address is invalid; [`EngineError::Unexpected`] when the CA certificate cannot be read.
     pub fn remote(
         at: SocketAddr,
         ca_pem: Option<&str>,
@@ -218,7 +218,7 @@ impl RedisClient {
             .map_err(EngineError::redis("SUBSCRIBE"))
     }
 
-    /// Whether the server answers and has loaded its data; what it says otherwise.
+    /// Checks that the server responds and has loaded its data. The error says why it is not ready.
     pub(crate) async fn is_ready(&self) -> Result<(), Unready> {
         match self.try_ask::<String>(&command(&["PING"])).await {
             Ok(_) => Ok(()),
@@ -247,7 +247,8 @@ impl RedisClient {
         Ok(ServerInfo::parse(&text))
     }
 
-    /// Whether the server is a primary. Unlike INFO, this command waits at a durable cache's durability gate.
+    /// Whether the server is a primary. Unlike INFO, this command waits until a durable cache's earlier writes are confirmed
+    /// durable.
     ///
     /// # Errors
     /// [`EngineError::Redis`].

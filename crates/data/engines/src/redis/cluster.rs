@@ -1,7 +1,7 @@
 //! Parses the output of CLUSTER NODES.
 //!
-//! Source of the format: the page of CLUSTER NODES in Redis's documentation. A line that cannot be read makes the whole
-//! answer one that cannot be: a node that is overlooked would be one whose slots seem to be nobody's.
+//! Source of the format: the page of CLUSTER NODES in Redis's documentation. One invalid line fails the whole parse, because a
+//! skipped node's slots would seem unassigned.
 
 use std::net::SocketAddr;
 
@@ -10,7 +10,7 @@ use crate::error::EngineError;
 /// Slots of a cluster.
 pub const SLOTS: u16 = 16_384;
 
-/// The name that a server of a cluster gives itself, for as long as it has its folder: forty hexadecimal digits.
+/// A Redis cluster node id: forty hexadecimal digits. The server generates it, and keeps it as long as its folder.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClusterNodeId(String);
 

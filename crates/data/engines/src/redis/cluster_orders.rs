@@ -18,7 +18,8 @@ const MIGRATE_MAX: Duration = Duration::from_secs(10);
 pub enum Promotion {
     /// The primary holds writes back until the replica has everything, and most primaries agree.
     Coordinated,
-    /// By a vote, although the primary may not be considered down. That raises the cluster's epoch, also where nobody can vote.
+    /// `CLUSTER FAILOVER FORCE`: starts an election even if the primary is not considered down. It raises the cluster's epoch
+    /// even if nobody can vote.
     Vote,
     /// At once, without asking anybody: for a cluster in which most primaries are gone.
     TakeOver,
@@ -75,7 +76,7 @@ impl RedisClient {
         })
     }
 
-    /// Puts this server's own epoch above every one that it has heard of. False when it was the highest, and stays so.
+    /// Raises this server's config epoch above all that it knows. False if it already was the highest, and is unchanged.
     ///
     /// # Errors
     /// [`EngineError::Redis`].
@@ -84,10 +85,10 @@ impl RedisClient {
         Ok(said.starts_with("BUMPED"))
     }
 
-    /// Gives a server that knows no other one its first epoch.
+    /// Sets the initial config epoch of a server that knows no other cluster node yet.
     ///
     /// # Errors
-    /// [`EngineError::Redis`] when it knows others, or has an epoch.
+    /// [`EngineError::Redis`] when the server knows other nodes, or already has a config epoch.
     pub async fn set_config_epoch(&self, epoch: u64) -> Result<(), EngineError> {
         let epoch = epoch.to_string();
         self.ask(&["CLUSTER", "SET-CONFIG-EPOCH", &epoch]).await
@@ -112,10 +113,10 @@ impl RedisClient {
         self.ask(&["CLUSTER", "FORGET", node.as_str()]).await
     }
 
-    /// Takes slots that nobody has.
+    /// Assigns unowned hash slots to this server.
     ///
     /// # Errors
-    /// [`EngineError::Redis`] when somebody has one of them.
+    /// [`EngineError::Redis`] when one of the slots is already assigned.
     pub async fn add_slots(&self, ranges: &[(u16, u16)]) -> Result<(), EngineError> {
         let words: Vec<String> = ranges
             .iter()
@@ -134,10 +135,10 @@ impl RedisClient {
         Ok(self.ask::<u64>(&["DBSIZE"]).await? > 0)
     }
 
-    /// Follows another server of the cluster.
+    /// Makes this server a replica of another cluster node.
     ///
     /// # Errors
-    /// [`EngineError::Redis`]: a server that leads follows nobody while it has slots or keys.
+    /// [`EngineError::Redis`]: a primary cannot become a replica while it has slots or keys.
     pub async fn follow(&self, primary: &ClusterNodeId) -> Result<(), EngineError> {
         self.ask(&["CLUSTER", "REPLICATE", primary.as_str()]).await
     }
@@ -145,7 +146,7 @@ impl RedisClient {
     /// Promotes a replica. Returns when it has begun: CLUSTER NODES says how it ends.
     ///
     /// # Errors
-    /// [`EngineError::Redis`]: it leads already, or its primary cannot be reached.
+    /// [`EngineError::Redis`]: the server is already a primary, or its primary cannot be reached.
     pub async fn promote(&self, how: Promotion) -> Result<(), EngineError> {
         match how {
             Promotion::Coordinated => self.ask(&["CLUSTER", "FAILOVER"]).await,
@@ -185,7 +186,7 @@ impl RedisClient {
         self.ask_all(questions, "CLUSTER GETKEYSINSLOT").await
     }
 
-    /// Gives this server's functions to another one, unless that has any.
+    /// Copies this server's Redis function libraries to another server, unless that already has some.
     ///
     /// # Errors
     /// [`EngineError::Redis`].
@@ -210,7 +211,7 @@ impl RedisClient {
     /// target come from an earlier attempt, and are replaced.
     ///
     /// # Errors
-    /// [`EngineError::Redis`]: some of them may have moved, none is lost.
+    /// [`EngineError::Redis`]: some keys may have moved, none is lost.
     pub async fn migrate(
         &self,
         keys: &[Vec<u8>],

@@ -43,11 +43,11 @@ pub struct RedisConfig {
     pub tls: RedisTls,
     /// The primary to replicate from; none for a primary, and in a cluster.
     pub primary: Option<SocketAddr>,
-    /// Whether it is one of a cluster. Needs version 7.0.
+    /// The cluster mode settings; none if cluster mode is off. Needs version 7.0.
     pub cluster: Option<ClusterMode>,
-    /// Whether clients that ask for CONFIG hear that there is no such command, as at AWS. Sentinels must be told.
+    /// Whether CONFIG is renamed, so that clients get an unknown-command error as at AWS. Sentinels must be told the other name.
     pub hides_config: bool,
-    /// The inner accounts' password: goes into the file (mode 0600), nowhere else.
+    /// The password of the internal accounts. It goes into the configuration file (mode 0600), nowhere else.
     pub inner_password: String,
     /// Settings with their values (words), of parameter groups and of the node type; a name may come more than once.
     pub parameters: Vec<(String, String)>,

@@ -11,7 +11,7 @@ use crate::process::millis;
 const POLL_EVERY: Duration = Duration::from_millis(20);
 
 impl RunningRedis {
-    /// Closes the server's port, for a front to take it. Open connections stay.
+    /// Closes the server's port, so that our front proxy can bind it. Open connections stay.
     ///
     /// # Errors
     /// [`EngineError::Redis`].
@@ -46,7 +46,7 @@ impl RunningRedis {
         self.set_configs(&settings).await
     }
 
-    /// Has a server that has just started keep an append-only file. A primary's is whole when this returns.
+    /// Enables the append-only file (AOF) of a server that has just started. A primary's file is complete when this returns.
     ///
     /// # Errors
     /// [`EngineError::Redis`]; [`EngineError::NotReady`] after `within`.
@@ -69,7 +69,7 @@ impl RunningRedis {
         }
     }
 
-    /// Has a server that has just started do without the append-only file that it loaded, if any.
+    /// Disables the append-only file (AOF) that a starting server loaded, if any. Saves an RDB file, and then deletes the AOF.
     ///
     /// # Errors
     /// [`EngineError::Redis`], [`EngineError::Io`].

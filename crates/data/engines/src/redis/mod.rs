@@ -1,9 +1,9 @@
 //! One Redis or Valkey server: its folder, its configuration, its accounts, its process, and its client.
 //!
-//! Owns the names of the inner accounts and what each may do. Must not know who should lead.
+//! Owns the names of the internal accounts and what each may do. Must not know who should lead.
 //!
-//! A server of the own node is reached by its Unix socket, which only the engine's account and root can enter: so transit
-//! encryption needs no certificate on this side. Only slot migration talks to a server of another node.
+//! A server on this node is reached by its Unix socket, which only the engine's account and root can enter: so transit encryption
+//! needs no certificate on this side. Only slot migration talks to a server of another node.
 
 mod access;
 mod client;

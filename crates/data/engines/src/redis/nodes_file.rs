@@ -1,8 +1,9 @@
 //! `nodes.conf`: the role and slots with which a cluster's server starts. Its lines are those of CLUSTER NODES, and others.
 //!
-//! A primary that was replaced while it was down would come up leading. Where it has the epoch of any other primary, servers
-//! raise one of the two, by their node ids: it may so get above its successor, take its slots back, and lose what was written
-//! since. So it is told before it starts. Source: `clusterHandleConfigEpochCollision` of Redis 7, and what it was seen to do.
+//! A primary that was replaced while it was down would restart as a primary. If its config epoch collides with another primary's,
+//! Redis raises one of the two, by node id. It could then outrank its successor, take its slots back, and lose the writes made
+//! since. So its `nodes.conf` is rewritten before it starts. Source: `clusterHandleConfigEpochCollision` of Redis 7, and its
+//! observed behaviour.
 
 use std::net::SocketAddr;
 
@@ -18,7 +19,7 @@ pub struct ClusterLead {
     pub has_slots: bool,
 }
 
-/// Whether a server with this file comes up as a primary.
+/// Whether a server with this `nodes.conf` comes up as a primary.
 pub(crate) fn leads(file: &str) -> Option<ClusterLead> {
     let mut nodes = file.lines().filter_map(ClusterNode::parse);
     let own = nodes.find(|node| node.myself && node.leads)?;

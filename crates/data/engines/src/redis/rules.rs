@@ -81,7 +81,8 @@ impl Vocabulary<'_> {
     }
 }
 
-/// The rules of an access string without passwords. The user and each selector end with `restricted`.
+/// Translates an access string into ACL rules that this server accepts, without passwords. Appends `restricted` to the user's
+/// rules and to each selector.
 pub(super) fn rules_for(server: Vocabulary<'_>, access: &str, restricted: &str) -> String {
     let mut user = Scope::default();
     let mut selector = None::<Scope>;
@@ -110,7 +111,7 @@ pub(super) fn rules_for(server: Vocabulary<'_>, access: &str, restricted: &str) 
     user.end(restricted)
 }
 
-/// The rules of a user, or of one of its selectors.
+/// The ACL rules of a user, or of one of its selectors.
 #[derive(Default)]
 struct Scope {
     rules: Vec<String>,

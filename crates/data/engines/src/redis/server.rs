@@ -19,7 +19,7 @@ use crate::process::{EngineProcess, Launch, millis};
 const POLL_PAUSE_MIN: Duration = Duration::from_millis(5);
 const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
 
-/// The program, account and guard that all Redis members of a node share.
+/// The program, account and supervisor program that all Redis members of a node share.
 #[derive(Debug, Clone)]
 pub struct RedisHost {
     /// The program.
@@ -191,7 +191,7 @@ fn refused_setting(error: EngineError) -> EngineError {
     }
 }
 
-/// Waits until a process answers to its client.
+/// Polls a started Redis process until it responds.
 pub(crate) async fn wait_ready(
     process: &EngineProcess,
     client: &RedisClient,

@@ -1,7 +1,7 @@
 //! The user database that an engine sees.
 //!
-//! PostgreSQL's tools ask for the name of the account that they run as, and its server for that of each local client. A root
-//! knows neither, so it gets them from the host.
+//! PostgreSQL's tools ask for the name of the account that they run as, and its server for that of each local client. An unpacked
+//! image has neither user, so it gets both from the host.
 
 use std::fs;
 use std::io;
@@ -12,8 +12,8 @@ use nix::unistd::{Group, User};
 
 use crate::confine::owners;
 
-/// Writes `passwd` and `group` to `folder`: those of the image, with the host's accounts in place of others of the same name
-/// or number.
+/// Writes `passwd` and `group` to `folder`: those of the image, with the host's accounts in place of those with the same name or
+/// id.
 pub(super) fn write(image: &Path, folder: &Path, ids: &[(u32, u32)]) -> io::Result<()> {
     let mut users = Vec::new();
     let mut groups = Vec::new();

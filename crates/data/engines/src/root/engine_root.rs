@@ -21,7 +21,7 @@ use crate::version_text::said_by;
 /// Maximum attempts to open a path while openat2 reports a concurrent mount or rename.
 const OPEN_TRIES: u32 = 100;
 
-/// A folder with a small Linux system in it, and how programs are run there.
+/// An unpacked root file system that contains an engine, with the account and supervisor program to run it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EngineRoot {
     folder: PathBuf,
@@ -197,7 +197,7 @@ impl EngineRoot {
         Err(self.refuse(why.to_owned()))
     }
 
-    /// The error of a root that cannot be used.
+    /// The error for an unusable engine root.
     pub fn refuse(&self, why: String) -> EngineError {
         EngineError::Root {
             root: self.folder.clone(),

@@ -1,4 +1,4 @@
-//! Makes a root the file system of this process and of all that it starts.
+//! Makes an engine root (unpacked image) the root file system of this process and of all that it starts.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -16,7 +16,7 @@ use super::skeleton::{BindMount, Skeleton, bind, during, make_place, make_read_o
 use super::{accounts, time_zones};
 use crate::confine::Sandbox;
 
-/// Host paths that are visible in every root.
+/// Host paths that are visible in every engine's root file system.
 const ALWAYS: [&str; 2] = ["/proc", "/sys"];
 /// Further host paths that a program sees if it runs without a sandbox.
 const SCRATCH: [&str; 2] = ["/dev", "/tmp"];
@@ -35,13 +35,13 @@ pub(super) const HOST: &str = "/";
 /// The file system that a program sees.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MountView {
-    /// The root's folder; `/` for the host's own file system.
+    /// The folder that becomes the program's root file system; `/` for the host's own.
     pub(crate) root: PathBuf,
-    /// Folders of the host that are at the same paths there; those that do not exist are left out.
+    /// Host folders that are bind-mounted at their original paths. Missing ones are skipped.
     pub(crate) shown: Vec<PathBuf>,
-    /// The host's programs that it runs.
+    /// The host's programs that must be runnable in this view.
     pub(crate) programs: Vec<PathBuf>,
-    /// Whether the program must be able to signal a server that another guard runs.
+    /// Whether the program must be able to signal a server that runs under another supervisor process.
     pub signals_server: bool,
     /// A second engine root that the program also sees, as `pg_upgrade` needs.
     pub(crate) beside: Option<Beside>,
@@ -63,17 +63,18 @@ impl MountView {
     }
 }
 
-/// A root that is seen in a folder, so that programs of two roots work together.
+/// A second root file system mounted at a folder, so that programs from two engine images can work together.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Beside {
-    /// The root's folder, or `/`.
+    /// The folder of the second root file system; `/` for the host's.
     pub(crate) root: PathBuf,
     /// The mount point: an empty host folder that is visible to the program.
     pub(crate) at: PathBuf,
 }
 
-/// Takes this process into the root. `account` is the engine's user, if it differs from this process's. Only a process with one
-/// thread can do so, and there is no way back. With a sandbox, it sees no other paths of the host than the sandbox has.
+/// Switches this process to the view's root file system. `account` is the engine's user, if it differs from this process's. Only
+/// a process with one thread can do so, and there is no way back. With a sandbox, it sees no other paths of the host than the
+/// sandbox has.
 ///
 /// # Errors
 /// An OS error, with the operation that failed. The process must then exit.

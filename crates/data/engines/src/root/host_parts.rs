@@ -13,7 +13,7 @@ use crate::confine::DEVICES;
 /// The mount point of the host's `/etc` in the sandbox. It has the same depth as `/etc`, so relative symlinks still resolve.
 const SETTINGS: &str = ".etc";
 
-/// The place of a path of the host in a tree.
+/// Maps an absolute host path into the mount tree at `base`.
 pub(super) fn within(base: &Path, path: &Path) -> PathBuf {
     base.join(path.strip_prefix("/").unwrap_or(path))
 }

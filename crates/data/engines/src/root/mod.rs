@@ -8,12 +8,13 @@
 //!   /dev /proc /sys /tmp             ──▶  the same paths                 a confined engine has its own /dev and /tmp
 //! ```
 //!
-//! A confined engine of the host gets such a file system too, with the host's programs in place of a root.
+//! A confined engine that is installed on the host also gets a private root file system, built from the host's programs.
 //!
-//! Where programs of two installations work together, as `pg_upgrade` does, the other one's root is seen in a folder.
+//! Where programs of two installations work together, as `pg_upgrade` does, the second one's root file system is mounted at a
+//! folder.
 //!
-//! Owns how such a file system comes about and which engines are in it. A guard enters it (`enter`) before it starts its
-//! engine, and both leave with the guard: nothing is mounted that others see, nothing is written to the root.
+//! Owns how an engine's root file system is built, and which engines are in it. The guard process enters it (`enter`) before
+//! starting the engine. Its mounts are private and vanish with the guard, and nothing is written to the image.
 
 mod accounts;
 mod engine_root;

@@ -67,7 +67,7 @@ impl Place {
         }
     }
 
-    /// The folder of its root: `/` for the host's own.
+    /// The folder of the installation's root file system; `/` for the host's own.
     pub(crate) fn folder(&self) -> &Path {
         self.0.as_ref().map_or(Path::new(HOST), EngineRoot::folder)
     }
@@ -95,7 +95,7 @@ impl Place {
         }
     }
 
-    /// The view of these programs below a guard, with these folders of the host.
+    /// The file system view in which these programs run, with these host folders visible.
     pub fn view(&self, programs: &[&Path], shown: &[&Path]) -> MountView {
         let owned = |paths: &[&Path]| paths.iter().map(|path| path.to_path_buf()).collect();
         match &self.0 {

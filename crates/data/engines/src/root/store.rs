@@ -1,4 +1,4 @@
-//! The engines that were added on a host.
+//! The registry of engine versions that were added to a host, each with its root file system.
 //!
 //! ```text
 //!   FOLDER/postgres-17.5.json     one engine: its version, its root, where that came from
@@ -7,7 +7,7 @@
 //!   FOLDER/lock
 //! ```
 //!
-//! Nodes read the folder and never write it. An entry is there only when its root is whole and synced.
+//! Nodes read the registry's folder and never write it. An entry exists only once its root file system is complete and fsynced.
 
 use std::fs::{self, File};
 use std::io;
@@ -21,19 +21,19 @@ use crate::account::make_open_dir;
 use crate::durable;
 use crate::error::EngineError;
 
-/// The version of the entries' form.
+/// The format version of the entries for added engines.
 const FORMAT: u32 = 1;
 
-/// An engine that was added.
+/// An engine version that was added to this host, with its own root file system.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct AddedEngine {
     /// `postgres`, `mariadb`, `redis`, `valkey` or `memcached`.
     pub engine: String,
     /// As in `17.5`.
     pub version: String,
-    /// The folder of its root.
+    /// The folder of the engine's root file system.
     pub root: PathBuf,
-    /// Where the root came from: an image with its digest; none when it is a folder that somebody else keeps.
+    /// The container image, with digest, that the root file system came from; none for a folder that the user manages.
     #[serde(default)]
     pub image: Option<String>,
 }
@@ -119,7 +119,8 @@ impl EngineStore {
         durable::sync_parent(&path).map_err(failed())
     }
 
-    /// Locks the staging folder for building a root; other callers wait. Removes the leftovers of an interrupted build.
+    /// Locks the staging folder for building an engine's root file system; other callers wait. Removes the leftovers of an
+    /// interrupted build.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -141,13 +142,14 @@ impl EngineStore {
         })
     }
 
-    /// Creates the store's folder with mode 0700. Engines need no access: guards enter a root before they drop privileges.
+    /// Creates the store's folder with mode 0700. Engines need no access: their supervisors enter the root file system before
+    /// they drop privileges.
     fn make(&self) -> io::Result<()> {
         make_open_dir(&self.folder)?;
         fs::set_permissions(&self.folder, fs::Permissions::from_mode(0o700))
     }
 
-    /// Unregisters an engine. Also deletes its root, if this store unpacked it and no other engine uses it.
+    /// Unregisters an engine. Also deletes its root file system, if this store unpacked it and no other engine uses it.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -172,7 +174,7 @@ impl EngineStore {
     }
 }
 
-/// A root under construction. Dropping it removes anything that was not kept.
+/// An engine's root file system under construction. Dropping it removes anything that was not kept.
 #[derive(Debug)]
 pub struct GrowingRoot {
     folder: PathBuf,
@@ -187,8 +189,8 @@ impl GrowingRoot {
         &self.folder
     }
 
-    /// Keeps the root that was built in `root`, under a name that identifies its content; returns its folder. Where one of that
-    /// name is kept already, servers may run in it: it stays, and only its damaged files are replaced.
+    /// Installs the root file system that was built in `root`, under a name that identifies its content; returns its folder.
+    /// Where one of that name already exists, servers may run in it: it stays, and only its damaged files are replaced.
     ///
     /// # Errors
     /// [`EngineError::Io`].

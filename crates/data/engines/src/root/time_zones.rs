@@ -1,4 +1,4 @@
-//! Completes the time zones that an engine in a root sees.
+//! Adds the time zones that an engine's image lacks.
 //!
 //! ```text
 //!   MADE/zoneinfo-of-root/    the root's own folder, mounted

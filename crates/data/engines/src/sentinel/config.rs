@@ -89,7 +89,7 @@ impl SentinelConfig {
     }
 }
 
-/// The id under which the others know a Sentinel of this identity: 40 hexadecimal digits.
+/// The id under which other Sentinels know a Sentinel of this identity: 40 hexadecimal digits.
 #[must_use]
 pub fn sentinel_id(identity: &str, tls: RedisTls) -> String {
     let kind = match tls {

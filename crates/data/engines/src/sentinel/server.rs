@@ -16,8 +16,8 @@ use crate::redis::{AGENT_ACCOUNT, RedisClient, RedisHost, RedisPaths, wait_ready
 /// pings servers and queries other Sentinels more than once a second. After a pause of its own it blocks failovers for 2 s
 /// instead of 30 s.
 ///
-/// It sends hello messages only after its own failovers: its owner tells it of the others. Servers refuse those messages,
-/// and a Sentinel that expected them would keep reconnecting.
+/// The Sentinel sends hello messages only after its own failovers: the caller introduces the other Sentinels. Servers refuse
+/// those messages, and a Sentinel that expected them would keep reconnecting.
 ///
 /// A replica is promotable only if its INFO is at most five ping periods old, and a failover polls INFO once a second. With pings
 /// every 0.2 s there is often no candidate, and the retry comes 4 s later.

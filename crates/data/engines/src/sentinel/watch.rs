@@ -94,7 +94,7 @@ impl RedisClient {
     /// Has a Sentinel watch a primary.
     ///
     /// # Errors
-    /// [`EngineError::Redis`]; what was done until then is taken back.
+    /// [`EngineError::Redis`]; the partial setup is rolled back.
     pub async fn watch(&self, what: &Watching) -> Result<(), EngineError> {
         let ip = what.primary.ip().to_string();
         let port = what.primary.port().to_string();

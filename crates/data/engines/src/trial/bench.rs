@@ -1,4 +1,4 @@
-//! The folder, account and guard that the trials of all engines share.
+//! The folder, account and supervisor program that the smoke tests of all engines share.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -23,7 +23,7 @@ pub struct TrialBench {
     pub folder: PathBuf,
     /// The account that the servers run as.
     pub account: EngineAccount,
-    /// The guard process that this process starts the servers through.
+    /// The supervisor program under which the servers run.
     pub guard: GuardProgram,
     /// A server's certificate for 127.0.0.1.
     pub server_tls: TlsPem,
@@ -33,7 +33,7 @@ pub struct TrialBench {
     pub follower_subject: String,
 }
 
-/// The step of a trial that failed.
+/// The failed step of an installation's smoke test.
 #[derive(Debug, thiserror::Error)]
 #[error("it cannot {step}: {cause}")]
 pub struct TrialError {
@@ -50,12 +50,12 @@ pub fn during(step: &'static str) -> impl FnOnce(EngineError) -> TrialError {
 }
 
 impl TrialBench {
-    /// The folders of the two servers.
+    /// The folders of the smoke test's primary and replica.
     pub fn members(&self) -> [PathBuf; 2] {
         ["source", "follower"].map(|name| self.folder.join(name))
     }
 
-    /// Runs a trial in the emptied folder, and removes all that it has made.
+    /// Runs a smoke test in the emptied folder, and removes all that it has made.
     pub async fn run<T>(
         &self,
         trial: impl Future<Output = Result<T, TrialError>>,

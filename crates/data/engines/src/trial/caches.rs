@@ -1,4 +1,4 @@
-//! The trials of Redis, Valkey and Memcached.
+//! The smoke tests of Redis, Valkey and Memcached.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -18,7 +18,7 @@ impl TrialBench {
     /// Smoke-tests a Redis or Valkey installation.
     ///
     /// # Errors
-    /// When it cannot start, save its keys or be followed.
+    /// When the server cannot start, save its keys, or replicate to a replica.
     pub async fn try_redis(&self, install: &RedisInstall) -> Result<(), TrialError> {
         let ([first, second], password) = (self.members(), secret());
         self.run(async {

@@ -1,6 +1,8 @@
-//! Tries an installation before anybody depends on it: a server starts with Quorate's modules, is copied, and the copy follows it.
+//! Smoke-tests an installation before anybody depends on it: a server starts with Quorate's modules, is copied, and the copy
+//! replicates from it.
 //!
-//! Everything happens in a scratch folder and on loopback. Knows nothing of regions. The trials of SQL engines are in their crates.
+//! Everything happens in a scratch folder and on loopback. Knows nothing of regions. The smoke tests of SQL engines are in their
+//! crates.
 
 mod bench;
 mod caches;

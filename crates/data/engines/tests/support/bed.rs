@@ -13,7 +13,7 @@ use tempfile::TempDir;
 
 pub(crate) const READY: Duration = Duration::from_secs(60);
 
-/// A folder for members that the engine account can reach, and an authority.
+/// A test fixture: a folder for servers that the engine account can reach, and a certificate authority.
 pub(crate) struct Bed {
     folder: TempDir,
     authority: CertifiedIssuer<'static, KeyPair>,

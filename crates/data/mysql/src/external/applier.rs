@@ -1,4 +1,4 @@
-//! The task that follows a source, in a session with the master user's privileges.
+//! The task that applies an external source's binlog, in a session with the master user's privileges.
 
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
@@ -129,7 +129,8 @@ async fn make_account(server: &RunningMysql, is_green: bool) -> Result<OptsBuild
 
 struct Applier {
     account: OptsBuilder,
-    /// Set if the source is the blue side of a deployment.
+    /// The TLS options for connecting to another Quorate server. Set only if the source is the blue side of a blue/green
+    /// deployment.
     own_tls: Option<SslOpts>,
     flavour: Flavour,
     server_id: u32,

@@ -8,7 +8,7 @@ use super::translate::{Step, Translator};
 
 const BYTES_MAX: usize = 128 << 10;
 
-/// Adds the steps of the events that have already arrived.
+/// Translates the binlog events that have already arrived, and merges their transactions into the batch `steps`.
 pub(super) fn read_ahead(
     log: &mut SourceLog,
     translator: &mut Translator,

@@ -4,8 +4,8 @@
 //!
 //! Invariants
 //! - The source's transactions become this server's own: standbys, replicas and backups know nothing of the source.
-//! - A transaction and the source position after it are committed together. Where a statement commits by itself, a mark says so
-//!   before.
+//! - A transaction and the source position after it are committed together. Where a statement commits implicitly, it is recorded
+//!   as in doubt before it runs.
 
 mod applier;
 mod batch;

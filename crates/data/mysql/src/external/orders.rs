@@ -15,7 +15,7 @@ use crate::follow::text;
 pub(crate) const SOURCE: &str = "mysql.rds_external_source";
 pub(crate) const PROGRESS: &str = "mysql.rds_external_progress";
 
-/// The statements that create the tables.
+/// The statements that create the tables for external replication.
 pub(crate) const TABLES: [&str; 3] = [
     "CREATE TABLE IF NOT EXISTS mysql.rds_external_source (id INT NOT NULL PRIMARY KEY, host VARCHAR(255) NOT NULL, \
      port INT NOT NULL, user TEXT NOT NULL, password TEXT NOT NULL, tls BOOL NOT NULL, delay INT NOT NULL) \
@@ -40,7 +40,8 @@ pub(super) struct Order {
     pub(super) password: String,
     pub(super) tls: bool,
     pub(super) delay_s: u64,
-    /// The instance or cluster that was configured to replicate. Copies of its data have the tables, too.
+    /// The instance or cluster that was configured to replicate. Copies of its data have these settings too, and must not act on
+    /// them.
     pub(super) owner: Option<String>,
     pub(super) place: Place,
     /// Whether the next transaction is skipped.
@@ -78,8 +79,8 @@ impl Order {
         })
     }
 
-    /// Commits changes to the progress, with whatever the session has written, unless the user has changed the replication
-    /// settings.
+    /// Commits changes to the replication progress, with whatever the session has written, unless the user has changed the
+    /// replication settings.
     pub(super) async fn commit(&self, session: &mut Conn, changes: &str) -> Result<(), Halt> {
         commit_if(session, changes, &format!("turn = {}", self.turn)).await
     }
@@ -109,7 +110,7 @@ pub(super) fn reached(place: &Place, behind_s: u64) -> String {
     format!("file = {file}, position = {position}, gtids = {gtids}, behind = {behind_s}")
 }
 
-/// The statement that tells users why a source is not followed.
+/// The SQL that records for users why external replication has stopped.
 pub(super) fn halted(halt: &Halt, turn: u64) -> Option<String> {
     let (state, errno, why) = match halt {
         Halt::Ordered => return None,

@@ -11,7 +11,8 @@ const DELAY: &str = "IN delay_seconds INT";
 /// Maximum polls, at ten a second, while the start procedure waits for the node's first attempt.
 const START_POLLS_MAX: u32 = 150;
 
-/// Signatures and bodies. AWS renamed `master` to `source` with MySQL 8.4: both names are there.
+/// The signatures and bodies of the stored procedures for external replication. AWS renamed `master` to `source` with MySQL 8.4:
+/// both names exist.
 pub(crate) fn procedures(flavour: Flavour) -> Vec<(String, String)> {
     let bad_place = refuse(
         "(log_name <> '' AND log_position BETWEEN 4 AND 4294967295) IS NOT TRUE",
@@ -57,14 +58,15 @@ pub(crate) fn procedures(flavour: Flavour) -> Vec<(String, String)> {
         ("rds_replica_status()", status(flavour)),
     ];
     let all = twice.chain(others.map(|(signature, body)| (signature.to_owned(), body)));
-    // A refusal must not leave the progress locked: the node would wait for the user's session.
+    // An error must not leave the replication progress row locked: the node would wait for the user's session.
     let begin = "BEGIN DECLARE looks INT DEFAULT 0; \
         DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;";
     all.map(|(signature, body)| (signature, format!("{begin} {body} END")))
         .collect()
 }
 
-/// A read replica starts or stops the engine's own replication instead. `rds_limits` refuses that on other followers.
+/// Builds SQL that starts or stops native replication on a read replica, and runs `otherwise` on a primary. `rds_limits` refuses
+/// that on other followers.
 fn unless_replica(verb: &str, message: &str, otherwise: &str) -> String {
     format!(
         "IF @@GLOBAL.read_only THEN {verb} REPLICA; {} ELSE {otherwise} END IF;",

@@ -1,4 +1,4 @@
-//! The connection to a source, over which its log comes.
+//! The connection that streams an external source's binlog.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::gtid_set::GtidSet;
 const CONNECT_MAX: Duration = Duration::from_secs(10);
 /// The engines' default timeout for a silent source.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
-/// The most that the engines send at once.
+/// The largest binlog event that MySQL or MariaDB sends.
 const EVENT_BYTES_MAX: usize = 1 << 30;
 /// Requests a heartbeat twice a second, and MariaDB's native GTID events.
 const WISHES: &str = "SET @master_heartbeat_period = 500000000, @source_heartbeat_period = 500000000, \

@@ -14,7 +14,7 @@ use crate::admin::identifier;
 use crate::flavour::Flavour;
 use crate::standby::USER_PREFIX;
 
-/// Kinds of events. Those from 160 on are MariaDB's.
+/// Binlog event types. Those from 160 on are MariaDB's.
 mod kind {
     pub(super) const QUERY: u8 = 2;
     pub(super) const ROTATE: u8 = 4;
@@ -84,7 +84,7 @@ pub(super) struct Translator {
 }
 
 impl Translator {
-    /// Reads from `place` on. With `skips` it passes over the first transaction.
+    /// Creates a translator that starts at the binlog position `place`. With `skips` it skips the first transaction.
     pub(super) fn new(flavour: Flavour, place: Place, skips: bool) -> Translator {
         Translator {
             flavour,
@@ -328,7 +328,7 @@ fn check_sum(event: &Event) -> Result<(), Halt> {
     Ok(())
 }
 
-/// An event with `tail` in the place of its checksum.
+/// Serializes a binlog event, with `tail` instead of its checksum.
 fn encode(event: &Event, tail: &[u8]) -> Vec<u8> {
     let header = event.header();
     let bytes = (HEADER_BYTES + event.data().len() + tail.len()) as u64;

@@ -1,4 +1,4 @@
-//! A `DELETE` from several tables, of which one loses its rows by a foreign key's cascade too.
+//! Works around a replication error: a multi-table `DELETE` whose rows a foreign key cascade also deletes.
 //!
 //! MySQL logs the rows of both tables. An applier then cascades by itself, and stops at the logged rows, which are gone (MySQL's
 //! bug 80821). Its data is right if it passes over them. It can only do that for all tables alike, and applications repeat

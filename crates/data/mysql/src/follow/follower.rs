@@ -16,12 +16,12 @@ use crate::standby::standby_user;
 const POLL_EVERY: Duration = Duration::from_millis(20);
 pub(super) const APPLYING: &str = "apply the relay log";
 
-/// The server to follow.
+/// The replication source.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Source {
     /// Where it listens.
     pub address: SocketAddr,
-    /// The account by which it is followed.
+    /// The account with which the replica logs in to the source.
     pub(super) user: String,
     /// Whether the follower sends semi-synchronous acknowledgements.
     pub(super) answers: bool,

@@ -12,7 +12,7 @@ use crate::binlog::{LogReader, ONE_SEQUENCE, listed};
 use crate::gtid_set::GtidSet;
 use crate::running::RunningMysql;
 
-/// The state that a follower reports when it has nothing left to apply.
+/// The state that a replica reports when it has nothing left to apply.
 const ALL_READ: &str = "has read all relay log";
 
 /// Has the server follow `source`, from where its own files end. It may have followed another one before.

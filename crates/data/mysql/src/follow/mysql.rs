@@ -1,7 +1,7 @@
 //! MySQL's replication commands: each server numbers its own transactions, and knows others' by the server that they began on.
 //!
-//! A source sees only whether a follower has more than it has of the source's own transactions. One that led before may have some
-//! of its own that the present source never got: it is asked for them before anything is followed.
+//! A source detects a replica's extra transactions only under the source's own UUID. A former primary may have errant
+//! transactions under its own UUID. So the GTID sets are compared before replication starts.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -73,11 +73,11 @@ impl RunningMysql {
     }
 }
 
-/// The mirror of one primary's log.
+/// A standby's copy of its primary's binlog files.
 #[derive(Debug)]
 pub struct LogMirror {
     pub(super) folder: PathBuf,
-    /// How much of each file is here.
+    /// The bytes mirrored so far of each binlog file.
     held: BTreeMap<String, u64>,
     /// The primary's latest binlog file sizes that are completely mirrored.
     pub(super) whole: Vec<LogSize>,
@@ -98,7 +98,7 @@ impl LogMirror {
         }
     }
 
-    /// Removes the files that the primary no longer has, and answers what is missing of the others, in order.
+    /// Deletes mirrored binlog files that the primary has purged. Returns the byte ranges still to fetch, in order.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -143,7 +143,7 @@ impl LogMirror {
         ranges
     }
 
-    /// Stores the next of the ranges that were lacking. It is synced at once, so that a promotion need not.
+    /// Stores the next missing binlog range. It is fsynced at once, so that a promotion need not do that.
     ///
     /// # Errors
     /// [`EngineError::Io`].

@@ -1,8 +1,9 @@
-//! How the mirror becomes the log of a standby that is promoted.
+//! Replaces a promoted standby's own binlog with its mirror of the primary's binlog.
 //!
 //! Invariants
-//! - The mirror is used only if it has exactly the transactions that the server has, each where the primary had it.
-//! - A crash in between leaves a server with its own log, with the mirror, or with no old log. Its tables are not touched.
+//! - The binlog mirror is used only if it has exactly the transactions that the server has, each at the primary's position.
+//! - A crash during the replacement leaves a server with its own binlog, with the mirror, or with no old log. Its tables are not
+//!   touched.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, ErrorKind, Write};
@@ -20,7 +21,7 @@ use crate::running::RunningMysql;
 const DOING: &str = "take over the primary's binary log";
 const STOP_MAX: Duration = Duration::from_secs(30);
 
-/// A mirror that has the transactions of its server, and no others.
+/// A mirror of the primary's binlog that has exactly the transactions that the standby has applied.
 #[derive(Debug)]
 pub struct WholeMirror {
     folder: PathBuf,
@@ -28,7 +29,7 @@ pub struct WholeMirror {
 }
 
 impl LogMirror {
-    /// Aligns the mirror's end with the transactions of a standby that has applied its entire relay log.
+    /// Aligns the binlog mirror's end with the transactions of a standby that has applied its entire relay log.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`]; [`EngineError::Io`], also when the relay log does not continue the mirror.
@@ -132,7 +133,7 @@ fn append_received(
 }
 
 impl WholeMirror {
-    /// Stops a server that follows nobody, and puts the mirror in the place of its log. The server keeps the list of its files
+    /// Stops a server that no longer replicates, and replaces its binlog with the mirror. The server keeps the list of its files
     /// in memory, so that cannot be done while it runs.
     ///
     /// # Errors

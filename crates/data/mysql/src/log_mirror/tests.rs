@@ -1,4 +1,4 @@
-//! Mirrors of made-up logs, from the first range to the promotion.
+//! Tests of binlog mirroring with synthetic binlogs, from the first range to the promotion.
 
 use std::path::Path;
 use std::{fs, io};
@@ -22,7 +22,8 @@ struct Log {
     begins: Vec<usize>,
 }
 
-/// Each transaction follows a note, and has an event that does not tell its position, as in MariaDB since 11.4.
+/// Builds a binlog file. Each transaction follows a checkpoint event, and has an event without a position, as in MariaDB since
+/// 11.4.
 fn log(flags: u8, numbers: std::ops::RangeInclusive<u64>) -> Log {
     let mut log = Log {
         bytes: MAGIC.to_vec(),
@@ -53,7 +54,7 @@ impl Log {
     }
 }
 
-/// Has a mirror take in these files.
+/// Feeds these binlog files to a mirror.
 async fn pull(mirror: &mut LogMirror, files: &[(&str, &[u8])]) {
     let size = |(name, bytes): &(&str, &[u8])| LogSize {
         name: (*name).to_owned(),

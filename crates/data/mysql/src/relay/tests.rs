@@ -1,11 +1,11 @@
-//! Which transactions a restore takes, by tables.
+//! Table-driven tests of which transactions a restore replays.
 
 use super::*;
 use crate::binlog::{FORMAT, MARIADB_GTID, MARIADB_PREVIOUS, event};
 
 const ROWS: u8 = 23;
 
-/// A MariaDB's file that follows the transaction `before`, with transactions at these seconds.
+/// Builds a MariaDB binlog file that follows the transaction `before`, with transactions at these seconds.
 fn file(folder: &Path, name: &str, before: u64, seconds: &[u32]) -> BinlogFile {
     let mut bytes = [&MAGIC[..], &event(FORMAT, 0, 1, &[0; 100])].concat();
     let list = [&1_u32.to_le_bytes()[..], &[0; 8], &before.to_le_bytes()].concat();

@@ -1,4 +1,4 @@
-//! Real MariaDB servers below real guards: one that writes, and one over a copy of its files that follows it.
+//! Real MariaDB servers under real supervisor processes: a primary, and a replica on a copy of its files.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -28,7 +28,7 @@ async fn the_master_user_has_what_it_may_have_and_parameters_change() {
         said(&sql("select @@innodb_page_size, @@character_set_server")),
         "16384\tutf8mb4"
     );
-    // A server that an earlier version made, and one whose master user is gone.
+    // Simulate a server that an earlier release created, and one whose master user was dropped.
     said(&sql("revoke set user on *.* from app@'%'"));
     let foreign = "create definer = other@localhost view shop.v as select 1 as n";
     assert!(!sql(foreign).status.success());

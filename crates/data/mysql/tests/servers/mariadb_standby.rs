@@ -1,4 +1,4 @@
-//! A real MariaDB whose commits wait for another one, and what becomes of both.
+//! Tests of semi-synchronous replication between a real MariaDB primary and its standby.
 
 use std::process::Command;
 use std::time::{Duration, Instant};

@@ -42,7 +42,7 @@ const SHARED: &str = "
     UNION ALL SELECT 'database ' || datname, concat((oid, datdba, datacl, datconnlimit, datallowconn)) FROM pg_database
     UNION ALL SELECT 'the settings of roles and databases', concat(sum(hashtextextended(concat(r) COLLATE \"C\", 0))) FROM pg_db_role_setting r";
 
-/// Digests by the objects' descriptions.
+/// A database schema's fingerprint: a digest for each object, keyed by the object's description.
 type Schema = BTreeMap<String, String>;
 
 async fn schema(

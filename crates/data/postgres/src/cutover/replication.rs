@@ -138,7 +138,8 @@ async fn demotion(session: &Session, subscription: &str) -> Result<String, Engin
     ))
 }
 
-/// The databases whose workers have not reached a position. A worker applies all that comes before the message that it has received.
+/// The databases whose logical replication workers have not reached a position. A worker applies all that comes before the
+/// message that it has received.
 pub(super) async fn lagging(
     server: &RunningPostgres,
     position: &str,

@@ -27,7 +27,8 @@ pub(super) fn slot_folder(paths: &MemberPaths, name: &str) -> PathBuf {
     paths.data().join("pg_replslot").join(name)
 }
 
-/// The first snapshot within these positions. A slot that has not moved since its creation may have none, and needs none.
+/// The first serialized decoding snapshot within these WAL positions. A slot that has not moved since its creation may have none,
+/// and needs none.
 pub(super) fn first_snapshot(
     paths: &MemberPaths,
     within: &RangeInclusive<WalPosition>,

@@ -36,7 +36,7 @@ pub(super) async fn logs_logically(admin: &Client) -> Result<bool, EngineError> 
         .is_empty())
 }
 
-/// The oldest transaction id whose catalog rows the hold slot retains; none if the slot is missing.
+/// The oldest transaction id whose catalog rows our retention slot retains; none if the slot is missing.
 pub(super) async fn held_catalog(admin: &Client) -> Result<Option<Xid>, EngineError> {
     const QUERY: &str = "SELECT catalog_xmin::text::oid FROM pg_replication_slots
                           WHERE slot_name = $1 AND catalog_xmin IS NOT NULL";
@@ -44,7 +44,7 @@ pub(super) async fn held_catalog(admin: &Client) -> Result<Option<Xid>, EngineEr
     rows.first().map(|row| get(row, 0).map(Xid)).transpose()
 }
 
-/// Sets the oldest transaction whose catalog rows the hold slot retains. `None` drops the slot.
+/// Sets the oldest transaction whose catalog rows our retention slot retains. `None` drops the slot.
 pub(super) async fn hold_catalog(admin: &Client, from: Option<Xid>) -> Result<(), EngineError> {
     let Some(Xid(from)) = from else {
         return drop_slot(admin, CATALOG_HOLD).await;
@@ -53,7 +53,7 @@ pub(super) async fn hold_catalog(admin: &Client, from: Option<Xid>) -> Result<()
     run(admin, "keep catalog rows for logical slots", &command).await
 }
 
-/// Sets the position from which the hold slot retains WAL. `None` drops the slot.
+/// Sets the position from which our retention slot retains WAL. `None` drops the slot.
 pub(super) async fn hold_log(admin: &Client, from: Option<WalPosition>) -> Result<(), EngineError> {
     let present = slots(admin).await?;
     if let Some(hold) = present.iter().find(|slot| slot.name == LOG_HOLD) {

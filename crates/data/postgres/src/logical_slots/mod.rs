@@ -4,9 +4,9 @@
 //! log that the recorded slots need, and creates them when it is promoted. Knows nothing of instances or epochs.
 //!
 //! Invariants
-//! - The primary's catalog hold is never ahead of a committed record. So wherever a standby's log ends, the catalog rows that
-//!   its record needs are there.
-//! - A slot is created only with all that it needs. Otherwise it is reported as lost.
+//! - The primary's retention slot never releases catalog rows that a committed slot record needs. So wherever a standby's WAL
+//!   ends, those rows still exist.
+//! - A logical slot is recreated only if its WAL, files and catalog rows are all available. Otherwise it is reported as lost.
 
 mod files;
 mod holds;

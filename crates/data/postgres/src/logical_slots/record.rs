@@ -51,13 +51,13 @@ pub(super) struct SnapshotFile {
     pub(super) hex: String,
 }
 
-/// The copies of those slots that can be carried.
+/// The saved state of those logical slots that can survive a failover.
 pub(super) fn copies(slots: &[RecordedSlot]) -> impl Iterator<Item = &SlotCopy> {
     slots.iter().filter_map(|slot| slot.copy.as_ref().ok())
 }
 
 impl SlotRecord {
-    /// The oldest log that a slot needs.
+    /// The oldest WAL position that any recorded logical slot needs.
     pub(super) fn restart(&self) -> Option<WalPosition> {
         copies(&self.slots).map(|copy| copy.restart).min()
     }
@@ -78,7 +78,7 @@ impl SlotRecord {
         })
     }
 
-    /// Replaces the server's record, in one transaction.
+    /// Replaces the server's record of logical slots, in one transaction.
     pub(super) async fn write(&self, admin: &Client) -> Result<(), EngineError> {
         if !has_table(admin).await? {
             let create = format!("CREATE TABLE {TABLE} (record text NOT NULL)");
@@ -90,7 +90,7 @@ impl SlotRecord {
         Ok(())
     }
 
-    /// Removes the server's record, if it has one.
+    /// Removes the server's record of logical slots, if it has one.
     pub(super) async fn remove(admin: &Client) -> Result<(), EngineError> {
         if !has_table(admin).await? {
             return Ok(());

@@ -1,4 +1,4 @@
-//! The primary's side: keeps the record up to date, and the catalog hold behind it.
+//! The primary's side of logical slot failover: records the slots in a table, and retains the catalog rows that they need.
 
 use std::fs;
 use std::io;
@@ -16,7 +16,7 @@ use crate::running::RunningPostgres;
 
 /// Interval for recording the slots' progress. After a failover, consumers may receive this much of the changes again.
 const RECORD_EVERY: Duration = Duration::from_secs(2);
-/// How often the slots are read in one round while they keep moving.
+/// Maximum attempts in one round to capture logical slots that keep advancing.
 const TRIES_MAX: u32 = 5;
 /// The file that backends create to have the logical slots recorded at once (`module/slot_changes.c`).
 const REQUEST: &str = "pg_stat_tmp/quorate_slots";
@@ -101,7 +101,8 @@ impl SlotRecorder {
                 None => SlotRecord::remove(admin).await?,
             }
         }
-        // Advance the catalog hold only after the record is committed, so that `VACUUM`'s removals follow the record in the WAL.
+        // Advance the slot that retains catalog rows only after the record of logical slots is committed, so that `VACUUM`'s
+        // removals follow the record in the WAL.
         let needed = record
             .as_ref()
             .and_then(|record| oldest_xmin(&record.slots));
@@ -138,9 +139,10 @@ fn oldest_xmin(slots: &[RecordedSlot]) -> Option<Xid> {
         .reduce(Xid::older)
 }
 
-/// Captures the logical slots and their files, with their catalog rows protected by the hold slot.
+/// Captures the logical slots and their files, with their catalog rows protected by our retention slot.
 ///
-/// Until the hold is set and the files are read, only the slot itself keeps what it needs. So it must not have moved meanwhile.
+/// Until our retention slot is set and the files are read, only the logical slot itself retains what it needs. So it must not
+/// have advanced meanwhile.
 async fn capture(
     server: &RunningPostgres,
     admin: &Client,
@@ -194,7 +196,8 @@ fn with_files(
     Ok(slots)
 }
 
-/// The slots without their files. One that is still being created has confirmed nothing; one that is being dropped has no state.
+/// Lists the logical slots, without their files. One that is still being created has confirmed nothing; one that is being dropped
+/// has no state.
 async fn list(admin: &Client) -> Result<Vec<RecordedSlot>, EngineError> {
     const QUERY: &str = "
         SELECT slot_name::text, datoid, catalog_xmin::text::oid, restart_lsn::text, confirmed_flush_lsn::text,

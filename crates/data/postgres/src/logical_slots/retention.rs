@@ -1,4 +1,5 @@
-//! The standby's side: keeps the log that the recorded slots need, and fetches what is older than its copy.
+//! The standby's side of logical slot failover: retains the WAL that the recorded slots need, and fetches WAL older than its base
+//! backup.
 
 use std::io;
 use std::path::PathBuf;
@@ -17,7 +18,7 @@ use crate::probe::{get, position};
 use crate::running::RunningPostgres;
 use crate::stream::open_session;
 
-/// The least time between the beginnings of two fetches.
+/// Minimum interval between the starts of two WAL fetches from the primary.
 const FETCH_EVERY: Duration = Duration::from_secs(5);
 /// The longest that the primary may take to send one file.
 const FILE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -80,7 +81,7 @@ async fn last_redo(admin: &Client) -> Result<Option<WalPosition>, EngineError> {
     )
 }
 
-/// Copies these files of the log from the primary, which keeps them for the slots themselves.
+/// Copies these WAL segments from the primary, which keeps them for its logical slots.
 async fn fetch(
     upstream: Upstream,
     missing: Vec<String>,

@@ -1,4 +1,4 @@
-//! The promotion: creates the recorded slots before any client is let in.
+//! Recreates the former primary's logical slots at a promotion, before any client is admitted.
 
 use std::io;
 
@@ -16,7 +16,7 @@ use crate::running::RunningPostgres;
 /// The transfer of logical slots to a standby that is being promoted. Both of its steps are idempotent.
 #[derive(Debug)]
 pub struct SlotTakeover {
-    /// Why no slot can be carried, if so.
+    /// Why no logical slot can survive this failover, if so.
     obstacle: Option<String>,
 }
 
@@ -29,7 +29,7 @@ pub enum CarriedSlots {
     Unrecorded,
 }
 
-/// A slot that could not be carried.
+/// A logical slot that did not survive a failover.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LostSlot {
     /// The slot's name.
@@ -131,7 +131,7 @@ async fn hold_everything(server: &RunningPostgres) -> Result<Option<&'static str
     Ok(None)
 }
 
-/// Creates one slot, or answers why that would not be safe.
+/// Recreates one logical slot, or returns why that would be unsafe.
 async fn restore(
     server: &RunningPostgres,
     admin: &Client,

@@ -1,7 +1,7 @@
 //! The earlier version's programs, for `pg_upgrade` of the later one, which runs them.
 //!
-//! The two may lie in different roots, each with a C library of its own. The earlier root is then seen in a folder, and short
-//! scripts start its programs with its own loader and libraries:
+//! The two versions may lie in different root file systems, each with a C library of its own. The earlier root is then mounted at
+//! a folder, and short scripts start its programs with its own loader and libraries:
 //!
 //! ```text
 //!   PLACE/earlier/                  the earlier version's root, while pg_upgrade runs
@@ -29,8 +29,8 @@ pub(super) struct OldPrograms {
 }
 
 impl OldPrograms {
-    /// Has the programs of `old` run beside those of `new`, by scripts below `place` where that needs any. `shown` are the
-    /// host's folders that both see.
+    /// Makes the programs of `old` runnable beside those of `new`, with wrapper scripts in the folder `place` if needed. `shown`
+    /// are the host folders that both see.
     pub(super) fn provide(
         old: &PostgresInstall,
         new: &PostgresInstall,
@@ -70,7 +70,7 @@ impl OldPrograms {
     }
 }
 
-/// How programs of the earlier root are started outside it.
+/// The dynamic loader and libraries with which the old version's programs run outside their root file system.
 struct Loader {
     program: PathBuf,
     libraries: String,

@@ -23,8 +23,8 @@ const REFRESH_COLLATIONS: &str = "
 
 /// Brings the roles of a server that was upgraded to what this version gives to new ones. Can be run again at any time.
 ///
-/// From PostgreSQL 16 on `CREATEROLE` reaches only roles that its owner was made an administrator of, as whoever makes a role
-/// is. So the master user becomes that of all users' roles, which it was before.
+/// From PostgreSQL 16 on `CREATEROLE` reaches only roles that its owner was made an administrator of, as whoever makes a role is.
+/// So the master user is made an administrator of all users' roles, to keep its former privileges.
 ///
 /// # Errors
 /// [`EngineError::Sql`].

@@ -1,4 +1,4 @@
-//! `pg_upgrade`, with the empty database that it fills, and the servers that it wants to find.
+//! Runs `pg_upgrade`, and prepares the empty target database and the servers that it expects.
 
 use std::ffi::OsString;
 use std::fs;
@@ -34,7 +34,7 @@ pub struct PostgresUpgrade {
 }
 
 impl PostgresUpgrade {
-    /// Describes an upgrade of the data at `paths` from the installation `old` to `new`, into `place`. See
+    /// Describes an upgrade of the data at `paths` from the installation `old` to `new`, into the folder `place`. See
     /// [`MemberPaths::prepare_upgrade`].
     #[must_use]
     pub fn new(
@@ -83,7 +83,7 @@ impl PostgresUpgrade {
     /// Checks that the data can be upgraded, while its server runs.
     ///
     /// # Errors
-    /// [`EngineError::Tool`] says why it cannot.
+    /// [`EngineError::Tool`] says why the data cannot be upgraded.
     pub async fn check(&self, server: &RunningPostgres) -> Result<(), EngineError> {
         refuse_logical_slots(server).await?;
         self.run(&self.place, |old| self.pg_upgrade(old, &["--check"]))

@@ -1,4 +1,4 @@
-//! Logs that are written here, record by record.
+//! Tests of the WAL parser on synthetic WAL, built record by record.
 
 use quorate_engines::TimelineId;
 

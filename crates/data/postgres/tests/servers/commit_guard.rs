@@ -88,8 +88,8 @@ impl Pair {
         assert!(row.get::<_, bool>(0));
     }
 
-    /// Runs the statements on a frozen standby, cancels them when they wait in every way there is,
-    /// sees them wait on, and thaws the standby. Returns what the client heard.
+    /// Runs the statements while the standby is frozen, and cancels their commit wait by every available method. Checks that they
+    /// keep waiting, and thaws the standby. Returns the client's output.
     async fn cancelled_while_waiting(&self, statements: &[&str]) -> Output {
         self.second.signal_all(Signal::SIGSTOP);
         let session = self.session(statements);
@@ -163,7 +163,7 @@ async fn what_is_not_in_a_commit_is_cancelled_and_terminated_as_ever() {
     let output = session.await.unwrap();
     assert!(heard(&output).contains("due to user request"), "{output:?}");
 
-    // A failed commit lets go of the signal: the same session can be cancelled afterwards.
+    // A failed commit stops holding back cancel signals: the same session can be cancelled afterwards.
     pair.run(&["CREATE TABLE c (id int UNIQUE DEFERRABLE INITIALLY DEFERRED)"])
         .await;
     let mut command = psql_command(pair.first.port, &pair.bed.ca());

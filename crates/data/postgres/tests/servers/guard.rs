@@ -116,7 +116,7 @@ async fn a_stopped_node_cannot_leave_its_engine_serving_past_the_lease() {
     let member = made(&bed).await;
     let node = Node::start(&member, 1500).await;
     let mut client = busy_client(&bed, &member).await;
-    // Renewals keep it alive for longer than one lease.
+    // Renewals keep the engine alive for longer than one lease.
     tokio::time::sleep(LEASE * 2).await;
     assert!(!processes_in(&member.paths.data()).is_empty());
     node.signal(Signal::SIGSTOP);

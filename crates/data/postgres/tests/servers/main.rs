@@ -1,4 +1,4 @@
-//! Tests on real PostgreSQL servers below real guards. They share one binary, since each binary costs link time.
+//! Tests on real PostgreSQL servers under real supervisor processes. They share one binary, since each binary costs link time.
 
 #![allow(clippy::unwrap_used)]
 

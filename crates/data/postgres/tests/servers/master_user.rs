@@ -178,7 +178,7 @@ async fn no_function_of_a_users_runs_with_a_superusers_permissions() {
     superuser("INSERT INTO rows VALUES (1)");
     superuser("SELECT count(*) FROM pg_class WHERE relname = 'rows'::text");
     assert_eq!(superuser("SELECT current_user"), "rdsadmin");
-    // Upkeep goes through, whatever the database has in its search_path.
+    // The startup migration succeeds, whatever the database has in its search_path.
     keep_up(&running, "SELECT 1").await.unwrap();
 
     let all = "SELECT string_agg(DISTINCT who, ',') FROM grabbed";
@@ -230,7 +230,7 @@ fn client(member: &Member, ca: &Path, program: &str, args: &[&str]) -> Output {
         .unwrap()
 }
 
-/// Gives every database what earlier versions gave it.
+/// Creates in every database the objects that earlier Quorate releases created.
 async fn make_as_earlier(running: &RunningPostgres, member: &Member) {
     let tools = fs::read_to_string("tests/fixtures/tools-of-earlier-databases.sql").unwrap();
     let admin = running.admin().await.unwrap();

@@ -1,4 +1,4 @@
-//! A real server: made, started, entered, stopped.
+//! Tests of a real server's initialization, start, logins and shutdown.
 
 use std::time::{Duration, Instant};
 

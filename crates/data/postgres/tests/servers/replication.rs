@@ -38,7 +38,7 @@ async fn commits_wait_for_the_standby_which_can_be_promoted_and_the_old_primary_
 
     a_commit_waits_while_the_standby_hangs(&ca, &first, &primary, &second).await;
 
-    // The old primary diverges: it is let go and writes what the new one never sees.
+    // The old primary diverges: it stops waiting for its standby, and writes what the new one never sees.
     primary.release_sync_standby(READY).await.unwrap();
     follower.promote(READY).await.unwrap();
     follower.promote(READY).await.unwrap();

@@ -102,7 +102,7 @@ impl Bed {
         (member, running)
     }
 
-    /// A running copy of `of` that follows it through a slot; nobody waits for it yet.
+    /// A running copy of `of` that follows it through a slot; replication is still asynchronous.
     pub(crate) async fn standby(
         &self,
         of: &Member,

@@ -107,7 +107,7 @@ impl Held {
             .contains(StatusFlags::SERVER_STATUS_IN_TRANS)
     }
 
-    /// Whether the client is in the middle of something, which a planned change lets it finish.
+    /// Whether the client has work in progress, such as a transaction, which a planned failover lets it finish.
     pub(super) fn is_busy(&mut self) -> bool {
         self.in_transaction()
             || self.awaits_transaction

@@ -49,7 +49,7 @@ impl Connection {
         self.response_to(command).await
     }
 
-    /// The second half of `call`, for commands that were sent together.
+    /// Reads a command's response: the second half of `call`, for pipelined commands.
     pub(super) async fn response_to(&mut self, command: u8) -> Result<BytesMut> {
         let mut response = Response::to(command);
         let mut kept = BytesMut::new();

@@ -150,7 +150,7 @@ impl Effects {
         }
     }
 
-    /// Reads the left side of an assignment. False if no other can follow.
+    /// Reads the left side of an assignment in a SET statement. False if no further assignment can follow.
     fn assignment(&mut self, rest: &mut Lexer<'_>) -> bool {
         let has_prefix = rest.eat_symbol(b'@');
         if has_prefix && !rest.eat_symbol(b'@') {

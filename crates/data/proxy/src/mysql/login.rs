@@ -63,7 +63,7 @@ pub(super) fn scramble(plugin: &[u8], nonce: &[u8], password: &str) -> Vec<u8> {
     proof.unwrap_or_default()
 }
 
-/// A handshake response, or a change of user.
+/// A client's login request: a handshake response, or a `COM_CHANGE_USER`.
 pub(super) struct Claim {
     pub(super) login: Login,
     plugin: Vec<u8>,

@@ -39,7 +39,7 @@ struct Session<'a> {
     /// Whether the last borrowed connection still had this client's warnings and row count, because the proxy ran no query after
     /// it.
     left_diagnostics: bool,
-    /// The response to the next command, after the server was lost between two.
+    /// The error to return for the next command, after the server connection was lost between two commands.
     loss: Option<Failure>,
 }
 
@@ -162,7 +162,7 @@ impl Session<'_> {
         self.loss = self.held.take().and_then(|mut held| held.loss());
     }
 
-    /// Gives the connection back, unless the client needs it.
+    /// Returns the server connection to the pool, unless the client still needs it.
     async fn release(&mut self) {
         let Some(mut held) = self
             .held
@@ -375,7 +375,7 @@ impl Session<'_> {
     }
 }
 
-/// The lease's login, with the database that its connection has now.
+/// The borrowed connection's login, updated with its current database.
 async fn database_of(held: &mut Held) -> Result<Arc<Login>> {
     let database = held
         .lease

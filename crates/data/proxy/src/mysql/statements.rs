@@ -1,4 +1,4 @@
-//! Prepared statements. A client has them by the proxy's ids, and each connection by its own.
+//! Prepared statements. Clients use ids that the proxy assigns, and each server connection has its own ids.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Weak};
@@ -20,7 +20,7 @@ pub(super) struct Statement {
     pub(super) parameters: usize,
 }
 
-/// One client's statements, each with the types of its last execution.
+/// One client's prepared statements, each with the parameter types of its last execution.
 #[derive(Default)]
 pub(super) struct Statements {
     by_id: HashMap<u32, (Arc<Statement>, Vec<u8>)>,
@@ -74,7 +74,8 @@ impl Statements {
         (self.by_id, self.bytes) = (HashMap::new(), 0);
     }
 
-    /// The argument of an EXECUTE with its types. A client sends them only when they change, but the server may be another one.
+    /// Adds the parameter types to an EXECUTE's payload. A client sends them only when they change, but the server connection may
+    /// have changed.
     pub(super) fn with_types(&mut self, argument: &[u8]) -> Result<Vec<u8>> {
         let found = self.by_id.get_mut(&Fields(argument).u32_le()?);
         let Some((statement, types)) = found.filter(|(statement, _)| statement.parameters > 0)
@@ -91,7 +92,7 @@ impl Statements {
     }
 }
 
-/// One connection's statements. The most recently used one is last.
+/// One server connection's prepared statements. The most recently used one is last.
 pub(super) type Prepared = VecDeque<(Weak<Statement>, u32)>;
 
 impl Connection {

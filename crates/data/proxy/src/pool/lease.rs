@@ -1,4 +1,4 @@
-//! One client's use of one connection.
+//! A lease: one client's use of one pooled server connection.
 
 use std::collections::btree_map::Entry;
 use std::net::SocketAddr;
@@ -12,7 +12,7 @@ use super::lend::{Pool, PoolState};
 use super::state::{Grant, Idle, Login, Pooled};
 use crate::config::Route;
 
-/// The status of a lease's server in the present route, from best to worst.
+/// The routing status of a borrowed connection's server, from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Standing {
     Target,
@@ -21,7 +21,7 @@ pub(crate) enum Standing {
     Gone,
 }
 
-/// Watches one server's status in the route.
+/// Watches one server's routing status.
 #[derive(Clone)]
 pub(crate) struct ServerWatch {
     pub(crate) address: SocketAddr,
@@ -57,7 +57,7 @@ pub(crate) struct Lease<C: Pooled> {
     pub(crate) server: ServerWatch,
     /// The lease's sequence number, from 1.
     pub(crate) number: u64,
-    /// The number of the connection's lease before this one.
+    /// The number of the previous lease (borrow) of the same connection.
     pub(crate) previous: Option<u64>,
     /// None until the holder has connected.
     connection: Option<Box<C>>,

@@ -17,7 +17,7 @@ pub(crate) struct Pool<C: Pooled> {
     state: Mutex<PoolState<C>>,
     /// Changed only under the lock of `state`.
     pub(crate) route: watch::Sender<Route>,
-    /// Wakes the sessions that keep a connection which they could give back.
+    /// Wakes the sessions that hold a connection which they could return to the pool.
     pub(crate) wanted: Notify,
 }
 
@@ -51,7 +51,7 @@ impl<C: Pooled> Pool<C> {
         self.dispatch();
     }
 
-    /// An idle connection, if nobody waits.
+    /// Borrows an idle connection without waiting, unless other clients are queued.
     pub(crate) fn try_lend(
         self: &Arc<Self>,
         login: &Arc<Login>,
@@ -121,7 +121,7 @@ impl<C: Pooled> Pool<C> {
         !self.state().waiters.is_empty()
     }
 
-    /// Closes idle connections, and the others when they come back.
+    /// Closes idle connections at once, and borrowed ones when they are returned.
     pub(crate) fn renew(&self) {
         let mut state = self.state();
         state.idle.clear();

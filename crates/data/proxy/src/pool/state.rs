@@ -60,7 +60,7 @@ pub(super) struct Idle<C> {
     pub(super) login: Arc<Login>,
     pub(super) server: SocketAddr,
     pub(super) since: Instant,
-    /// The number of its last lease.
+    /// The sequence number of the connection's last borrow.
     pub(super) lease: u64,
 }
 
@@ -79,16 +79,16 @@ pub(super) struct State<C, R> {
     /// The idle connections, the most recently used last.
     pub(super) idle: Vec<Idle<C>>,
     pub(super) waiters: VecDeque<Waiter<R>>,
-    /// Leases by server, with those that are connecting.
+    /// The number of borrowed connections for each server, including those still connecting.
     pub(super) lent: BTreeMap<SocketAddr, usize>,
     pub(super) connecting: usize,
     /// Servers that were down, and when. A route may list a dead reader for long.
     pub(super) failed: BTreeMap<SocketAddr, Instant>,
-    /// When each user and reason of a pin was logged.
+    /// When connection pinning was last logged, by user and reason.
     pub(super) logged_pins: BTreeMap<(String, String), Instant>,
     pub(super) server_max: usize,
     pub(super) share: f64,
-    /// Connections that were lent up to this lease are not used again.
+    /// Connections whose borrow has this sequence number or a lower one are not reused.
     pub(super) stale_up_to: u64,
     pub(super) usage: Usage,
 }
@@ -126,7 +126,7 @@ impl<C: Pooled, R> State<C, R> {
                 .count()
     }
 
-    /// Prefers the connection of the client's last lease, which needs no reset.
+    /// Takes an idle connection. Prefers the one that this client borrowed last, which needs no reset.
     pub(super) fn take_idle(&mut self, login: &Arc<Login>, last_lease: u64) -> Option<Idle<C>> {
         loop {
             let own = self

@@ -1,4 +1,4 @@
-//! A pool of connections that lead nowhere.
+//! Tests of the pool, with fake connections.
 
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
@@ -52,7 +52,7 @@ fn granted(lending: Pin<&mut impl Future<Output = Result<Lease<Fake>>>>) -> Opti
     Some(lease)
 }
 
-/// A pool of one connection, and the lease of `app` on it.
+/// A pool of one connection, which the user `app` has borrowed.
 fn full() -> (Arc<Pool<Fake>>, Lease<Fake>) {
     let pool = Pool::new();
     pool.configure(0.01, route(1));

@@ -33,7 +33,7 @@ pub(crate) struct Connection {
 #[derive(Default)]
 pub(crate) struct Cache {
     pub(super) keys: Keys,
-    /// The greetings of open connections, so that a login need not wait for a free one.
+    /// The `ParameterStatus` messages of open server connections, so that a client's login need not wait for a free connection.
     greetings: Mutex<HashMap<(SocketAddr, Login), Weak<BytesMut>>>,
 }
 

@@ -58,7 +58,8 @@ impl Attached<'_> {
                 serial,
                 name,
             }) => {
-                // After a SET, the digest no longer tells the settings that the statement was parsed with.
+                // After a SET, the session's settings digest no longer identifies the settings that the statement was parsed
+                // with.
                 let is_current = serial > self.progress.dropped_at
                     && !self.progress.needs_inspection
                     && !self.progress.has_changed_settings;
@@ -75,7 +76,7 @@ impl Attached<'_> {
         }
     }
 
-    /// Undoes the messages that failed, or that the server skipped after an error.
+    /// On `ReadyForQuery`, reverts the proxy's bookkeeping for messages that failed, or that the server skipped after an error.
     fn on_ready(&mut self, in_transaction: bool) -> Result<()> {
         let progress = &mut *self.progress;
         let statements = &mut self.session.statements;

@@ -157,7 +157,8 @@ async fn greet(
     Ok(Some((login, Session::new(&startup.application))))
 }
 
-/// Runs one lease. Any last phase but `Done` and `Closed` means that the server was lost.
+/// Relays messages while the client borrows one server connection. Any final phase but `Done` and `Closed` means that the server
+/// was lost.
 async fn run(
     shared: &Shared<Connection>,
     client: &mut Peer,

@@ -26,7 +26,7 @@ pub(super) struct ServerState {
     pub(super) settings: Option<Arc<Settings>>,
     /// Whether the server has reported a changed setting since a client's settings were last restored on it.
     pub(super) has_reported_settings: bool,
-    /// The server's prepared statements, each with the serial of its Parse.
+    /// The server's prepared statements, each with the sequence number of its Parse.
     pub(super) statements: LruCache<Digest, u64>,
 }
 
@@ -91,26 +91,26 @@ pub(super) enum Due {
     Sync,
     Query,
     Restoration,
-    /// All responses to one statement of [`discard`].
+    /// All responses to one statement of the cheap connection reset ([`discard`]).
     Discard,
     Inspection,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// The server is at work.
+    /// The server is processing a request.
     Running,
-    /// It is the client's turn, within a transaction.
+    /// The proxy waits for the client, inside a transaction.
     InTransaction,
-    /// It is the client's turn, and it keeps the connection between transactions.
+    /// The proxy waits for the client, whose connection is pinned between transactions.
     Pinned,
     /// The connection can return to the pool.
     Done,
-    /// The client has said goodbye, or has got the server's fatal error.
+    /// The client has sent Terminate, or has got the server's fatal error.
     Closed,
 }
 
-/// The state of one lease.
+/// The protocol state while a client borrows one server connection.
 #[derive(Default)]
 pub(super) struct Progress {
     pub(super) due: VecDeque<Due>,
@@ -128,7 +128,8 @@ pub(super) struct Progress {
     /// Whether messages of the extended protocol wait for their Sync.
     pub(super) is_unsynced: bool,
     pub(super) is_copying: bool,
-    /// The statements that were sent since the last Sync. An error skips their uses too.
+    /// The statements whose Parse was sent since the last Sync. They count as prepared: if a Parse fails, the server skips their
+    /// uses too.
     pub(super) sent_in_batch: HashSet<Digest>,
     pub(super) has_unnamed: bool,
     /// The Parse sequence number at the last DEALLOCATE ALL. Statements prepared before it are gone.
@@ -173,7 +174,7 @@ impl Progress {
     }
 }
 
-/// A session on a connection.
+/// A client's session, together with the state of its borrowed server connection.
 pub(super) struct Attached<'a> {
     pub(super) session: &'a mut Session,
     pub(super) server: &'a mut ServerState,
@@ -228,7 +229,8 @@ impl Attached<'_> {
         self.progress.has_unnamed = false;
     }
 
-    /// Moves all messages that may move. While `is_leaving`, a pipeline is held at each Sync, so that it can change servers.
+    /// Relays all messages that are ready, in both directions. While `is_leaving`, a pipeline is held at each Sync, so that it
+    /// can change servers.
     pub(super) fn step(
         &mut self,
         client: &mut Buffers,

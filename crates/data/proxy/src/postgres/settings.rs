@@ -27,7 +27,7 @@ fn is_plain(text: &str) -> bool {
         .all(|byte| matches!(byte, b' '..=b'~') && byte != b'\'' && byte != b'\\')
 }
 
-/// An expression that means this text in any encoding and under any setting.
+/// An SQL expression that evaluates to this text, in any encoding and under any setting.
 fn literal(text: &str) -> String {
     if is_plain(text) {
         format!("'{text}'")

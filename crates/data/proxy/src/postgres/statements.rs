@@ -23,7 +23,7 @@ pub(super) fn next_serial() -> u64 {
 }
 
 pub(super) struct Statement {
-    /// None for the unnamed statement.
+    /// The digest under which servers know the prepared statement; none for the unnamed statement.
     pub(super) digest: Option<Digest>,
     /// The query and its parameters' types, as in Parse.
     pub(super) definition: Vec<u8>,
@@ -78,7 +78,7 @@ impl Statement {
     }
 }
 
-/// One client's statements.
+/// One client's prepared statements.
 #[derive(Default)]
 pub(super) struct Statements {
     by_name: HashMap<Vec<u8>, Arc<Statement>>,
@@ -110,7 +110,7 @@ impl Statements {
         Some(removed)
     }
 
-    /// Removes the named statements from before this serial.
+    /// Removes the named statements that were prepared before this Parse sequence number.
     pub(super) fn remove_before(&mut self, serial: u64) {
         self.by_name
             .retain(|name, statement| name.is_empty() || statement.serial > serial);

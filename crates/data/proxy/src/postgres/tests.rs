@@ -1,4 +1,4 @@
-//! Transcripts of the session's core, and its parsers under generated input.
+//! Tests of the session state machine with message transcripts, and of its parsers with generated input.
 
 use bytes::{Buf, BytesMut};
 use postgres_protocol::authentication::sasl::{ChannelBinding, ScramSha256};
@@ -43,7 +43,7 @@ impl Rig {
         }
     }
 
-    /// Each message is its tag and its body.
+    /// Feeds requests and responses to the session. Each message is written as its tag followed by its body.
     fn step(&mut self, requests: &[&str], responses: &[&str]) -> Result<Phase> {
         for (input, messages) in [
             (&mut self.client.input, requests),

@@ -1,4 +1,4 @@
-//! Requests from the calls of a type's row.
+//! Builds API requests from the calls in a resource type's definition.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use super::facts::FACTS;
 use super::table::{Call, ResourceType};
 use crate::value::{fields, merge, set, take};
 
-/// The ways in which calls name one resource.
+/// The identifiers of one resource in API calls: name, id and ARN.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
     /// The name, chosen before the resource is created.
@@ -68,7 +68,7 @@ impl ResourceType {
         Some(self.request(call, identity, settings, &Value::Null))
     }
 
-    /// The request that deletes a resource. None if there is nothing to delete but parts.
+    /// The request that deletes a resource. None if its type has no delete call.
     #[must_use]
     pub fn deletion(
         &self,

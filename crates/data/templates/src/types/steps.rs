@@ -9,7 +9,7 @@ use super::tables;
 use crate::error::{Result, bail};
 use crate::value::{differing, fields, is_same, is_true, items, set, take, text};
 
-/// One call, and the settings after it.
+/// One API call, and the resource's applied settings after it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Step {
     /// None if the settings change without a call.
@@ -221,7 +221,7 @@ impl ResourceType {
     }
 }
 
-/// Whether a setting asks for nothing.
+/// Whether a setting is empty, false or disabled.
 pub(super) fn is_off(value: &Value) -> bool {
     ["", "false", "[]", "{}"].contains(&text(value).as_str()) || text(&value["Enabled"]) == "false"
 }

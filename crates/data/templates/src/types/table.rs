@@ -1,4 +1,4 @@
-//! The rows of the `.toml` files.
+//! The resource type definitions in the `.toml` files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -27,7 +27,7 @@ static TYPES: LazyLock<BTreeMap<String, ResourceType>> = LazyLock::new(|| {
         .iter()
         .filter(|(kind, _)| kind.starts_with("AWS::"))
         .map(|(kind, row)| {
-            // `like` names a row whose fields are the defaults.
+            // `like` names another type's definition, whose fields are the defaults.
             let mut row = row.clone();
             let mut whole = row
                 .remove("like")
@@ -79,13 +79,13 @@ pub struct ResourceType {
     /// Properties that mark the resource as a replica or cluster member. Its data and snapshots then belong to another resource.
     secondary: Vec<String>,
     default_policy: RemovalPolicy,
-    /// The path of the resource in the answer of a read.
+    /// The JSON path of the resource in the describe call's response.
     pub at: String,
     /// Paths within the resource, with the values that they have when it is ready.
     pub ready: BTreeMap<String, Vec<String>>,
-    /// The path of its id in the answer of a creation, if the service chooses that.
+    /// The JSON path of the resource's id in the create call's response, if the service assigns the id.
     pub id: Option<String>,
-    /// The path of its ARN.
+    /// The JSON path of the resource's ARN.
     pub arn: String,
     /// The paths of attributes, where they differ from their names. Several are joined by `|`. `Ref` is otherwise the id or the name.
     attributes: BTreeMap<String, String>,
@@ -128,7 +128,7 @@ pub(super) struct Part {
     /// The call to use instead of `set` when a numeric setting decreases.
     pub(super) decrease: Option<Call>,
     pub(super) unset: Option<Call>,
-    /// Whether a change is `unset`, then `set`.
+    /// Whether changing the setting takes two calls: `unset`, then `set`.
     pub(super) resets: bool,
     /// Whether `unset` loses data, so that it waits until the update cannot roll back.
     pub(super) is_unset_late: bool,

@@ -1,4 +1,5 @@
-//! DynamoDB's tables. Billing, throughput and indexes depend on each other, so a row cannot describe their changes.
+//! DynamoDB's tables. Billing, throughput and indexes depend on each other, so a `.toml` type definition cannot describe their
+//! changes.
 
 use serde_json::{Value, json};
 
@@ -181,7 +182,7 @@ fn reshape_replicas(table: &mut Value, replicas: Vec<Value>) -> Result<()> {
     Ok(())
 }
 
-/// Gives a global table or its index a plain table's throughput. Returns its scalable targets.
+/// Converts the throughput settings of a global table or its index to a plain table's form. Returns its auto scaling targets.
 fn capacity(part: &mut Value, resource: &str, kind: &str) -> Vec<Value> {
     let mut on_demand = json!({});
     let mut provisioned = json!({});

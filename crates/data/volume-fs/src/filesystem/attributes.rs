@@ -66,7 +66,7 @@ impl FileSystem {
 }
 
 impl State {
-    /// Changes a file's length; its row is not written yet.
+    /// Changes a file's length; its inode's metadata row is not written yet.
     pub(super) fn set_size(
         &mut self,
         unit: &mut Unit,
@@ -101,7 +101,7 @@ impl State {
         Ok(())
     }
 
-    /// Writes zeros from `from` to `to`, which lie in one page, when that page is there.
+    /// Writes zeros from `from` to `to`, which lie in one page, when that page is allocated.
     pub(super) fn zero(
         &mut self,
         unit: &mut Unit,

@@ -141,7 +141,7 @@ impl FileSystem {
         }
     }
 
-    /// Whether some `write()` has arrived in part.
+    /// Whether the kernel has delivered only the first pieces of some `write()`.
     pub(crate) fn has_open_holds(&self) -> bool {
         self.shared.holds_open.load(Ordering::Acquire)
     }

@@ -49,7 +49,7 @@ impl FileSystem {
         Ok(self.shared.pages.prefetch(&plan.ids)?)
     }
 
-    /// Writes. With `thread`, the bytes may be a part of what that thread writes: see [`crate::hold`].
+    /// Writes bytes to a file. With `thread`, they may be one piece of a larger `write()` by that thread: see [`crate::hold`].
     ///
     /// # Errors
     /// When there is no such file or no space; nothing is written then.
@@ -111,7 +111,7 @@ impl FileSystem {
 struct ReadPlan {
     len: usize,
     ids: Vec<PageId>,
-    /// For each page: where its bytes go, where they begin in it, how many they are.
+    /// For each page: the offset in the result, the offset in the page, and the length to copy.
     pieces: Vec<(usize, usize, usize)>,
     pages_lost: u64,
 }

@@ -1,7 +1,7 @@
-//! The operations on files: each one unit of page writes.
+//! File system operations. Each is one atomic batch (unit) of page writes.
 //!
-//! One lock covers the change in memory and the unit's way into the log, so that the order in memory is the order of the log. Pages are
-//! read, and syncs waited for, without it.
+//! One lock covers the change in memory and the append to the volume's log, so that the order in memory is the order of the log.
+//! Pages are read, and syncs waited for, without it.
 
 mod attributes;
 mod core;

@@ -1,4 +1,4 @@
-//! Which pages of the volume stand for which pages of a reader.
+//! Maps a reader's pages to the volume's pages that hold the same file blocks.
 
 use super::sharing::{FileKind, Sharing};
 use crate::allocate::Run;
@@ -6,7 +6,7 @@ use crate::inode::ROOT;
 use crate::page_map::PageMap;
 use crate::state::State;
 
-/// Maps from the reader's pages to the volume's.
+/// Maps a reader's pages to the volume's pages that hold the same block of the same file.
 #[derive(Default)]
 pub(super) struct Counterparts {
     pub(super) all: PageMap,

@@ -1,10 +1,11 @@
-//! Making a running reader's files the volume's.
+//! Reader promotion: a running reader's files become the volume's files.
 //!
-//! One unit replaces the volume's metadata by the reader's, so inodes keep their numbers and open files stay valid. Shared
-//! blocks stay where they are. A crash leaves the former writer's files or the reader's, never a mixture.
+//! One atomic batch of writes replaces the volume's metadata by the reader's, so inodes keep their numbers and open files stay
+//! valid. Shared blocks stay where they are. A crash leaves the former writer's files or the reader's, never a mixture.
 //!
-//! Own pages with a counterpart follow in the background. Until then the volume has the former writer's version of them,
-//! from which the engine's recovery can rebuild them. `overlay::Checkpoint` keeps that true.
+//! The reader's locally written pages that have a matching block in the volume are written back in the background. Until then the
+//! volume has the former writer's version of them, from which the engine's recovery can rebuild them. `overlay::Checkpoint` keeps
+//! that true.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -105,7 +106,7 @@ impl Follower {
             .filter_map(|(page, own)| Some((kept.get(page)?, own)))
             .collect();
         let former = std::mem::replace(&mut layers.bases, vec![Base::whole(pages)]);
-        // Drop the former view on another thread, since freeing its cache is slow.
+        // Drop the former read view on another thread, since freeing its cache is slow.
         std::thread::spawn(move || drop(former));
         layers.checkpoint = Some(checkpoint);
         next.take_over(&mut ours);
@@ -220,7 +221,8 @@ impl Follower {
 }
 
 impl State {
-    /// Has the file at `path` be as long as one of another file system, with a page for each of its blocks.
+    /// Gives the file at `path` the size of the file `other` in `theirs`, and allocates the same blocks. Creates the file if it
+    /// is missing.
     fn make_like(
         &mut self,
         unit: &mut Unit,
@@ -292,7 +294,7 @@ impl State {
         Ok(())
     }
 
-    /// Gives the pages that only `former` used to a file without a name. It is freed in bounded units, also after a crash.
+    /// Moves the pages that only `former` used to an orphan inode. That is freed in bounded batches, also after a crash.
     fn orphan_the_rest(&mut self, unit: &mut Unit, former: &State) -> Result<(), FsError> {
         let in_use = pages_in_use(self);
         let heir = self.add_inode(unit, orphan())?;

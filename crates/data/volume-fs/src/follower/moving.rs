@@ -1,4 +1,4 @@
-//! Moving a running reader onto a newer view, and dropping the own pages that the view has.
+//! Moves a running reader onto a newer snapshot (view) of the volume, and drops the locally written pages that the view includes.
 //!
 //! The engine goes on reading and writing. Pages are compared without a lock, and one that was written meanwhile stays.
 
@@ -20,13 +20,14 @@ use crate::page_map::PageMap;
 
 /// Pages that are read at once.
 pub(super) const BATCH_PAGES: usize = 64;
-/// A comparison sleeps for this multiple of its working time, so that commits and replay go first.
+/// The comparison of a reader's pages with the volume sleeps for this multiple of its working time, so that commits and replay go
+/// first.
 const REST_FACTOR: u32 = 3;
 const REST_MAX: Duration = Duration::from_millis(10);
 /// With more pages than this to compare against the volume, the reader is falling behind, and stops throttling.
 const RESTING_PAGES_MAX: usize = 64 << 10;
 
-/// A reader's file system over its overlay. Calls block.
+/// A reader instance's file system: a snapshot of the volume, below an overlay of local writes. Calls block.
 pub struct Follower {
     pub(super) files: Arc<FileSystem>,
     pub(super) overlay: Arc<Overlay>,
@@ -67,12 +68,12 @@ impl Follower {
         self.overlay.layers().own.last
     }
 
-    /// Makes `view` the reader's base. One call runs at a time.
+    /// Switches the reader to a newer snapshot (`view`) of the volume. One call runs at a time.
     ///
     /// The view must have all that was durable at `stamp`. The engine must have replayed all that the view has.
     ///
     /// # Errors
-    /// When pages cannot be read or written, or a handover has begun.
+    /// When pages cannot be read or written, or the reader's promotion has begun.
     pub fn move_onto(&self, view: &FileSystem, stamp: Stamp) -> Result<(), FollowError> {
         let counterparts = Counterparts::find(
             &self.files.shared.lock(),

@@ -6,12 +6,12 @@ use quorate_volume::PagesError;
 
 use crate::error::FsError;
 
-/// The rules. Paths are relative to the root, as in `base/5/1259`.
+/// An engine's rules for which files a reader shares with the volume. Paths are relative to the root, as in `base/5/1259`.
 #[derive(Clone)]
 pub struct Sharing {
     /// The kind of a file that is shared; none for one that is the reader's alone.
     pub kind_of: fn(&str) -> Option<FileKind>,
-    /// The number of the last change of a [`FileKind::Versioned`] page, if it has one.
+    /// Reads the version (page LSN) of a [`FileKind::Versioned`] page, if it has one.
     pub version_of: fn(&[u8]) -> Option<u64>,
     /// The file that says where recovery starts. It is not shared, and is written in place.
     pub checkpoint_file: &'static str,

@@ -52,7 +52,7 @@ pub struct Mounted {
     _janitor: Janitor,
 }
 
-/// Mounts a file system. A dead mount at the place is removed first.
+/// Mounts a file system. A dead mount at the mount point is removed first.
 ///
 /// # Errors
 /// When the machine does not allow mounts, or the mount point is not a folder.
@@ -189,7 +189,7 @@ pub fn take_away(mountpoint: &Path) {
     let _ = detach(mountpoint);
 }
 
-/// Takes away all mounts of volumes below a folder, after their processes were killed.
+/// Unmounts all volumes below a folder, after their processes were killed.
 ///
 /// # Errors
 /// When the kernel refuses.
@@ -214,7 +214,7 @@ pub fn take_away_below(folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Takes the mount out of the tree; it is gone when its last user is.
+/// Unmounts lazily: the mount is detached at once, and ends with its last user.
 fn detach(mountpoint: &Path) -> io::Result<()> {
     if geteuid().is_root() {
         return Ok(umount2(mountpoint, MntFlags::MNT_DETACH)?);

@@ -13,7 +13,7 @@ const SYS_ADMIN: u32 = 21;
 /// Why nothing can be mounted here, and what helps.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WhyNot {
-    /// There is no device.
+    /// The device `/dev/fuse` is missing.
     #[error(
         "/dev/fuse is missing: load the kernel module `fuse`; start a container with `--device /dev/fuse --cap-add SYS_ADMIN`"
     )]

@@ -1,4 +1,4 @@
-//! Pages in memory that remember every unit, and can show what a crash would have left.
+//! An in-memory volume for tests. It records every write batch (unit), and can reproduce the state after a crash.
 
 use std::collections::HashMap;
 use std::sync::{Condvar, Mutex, MutexGuard};
@@ -7,8 +7,8 @@ use bytes::{Bytes, BytesMut};
 use quorate_volume::protocol::{Lsn, PageId};
 use quorate_volume::{Content, PageWrite, Pages, PagesError, Point};
 
-/// Pages in memory. A crash leaves what some prefix of the units made, with the prefix ending at a consistency point and holding all
-/// that was synced.
+/// Pages in memory. A crash leaves what some prefix of the write batches made, with the prefix ending at a consistency point and
+/// holding all that was synced.
 pub struct MemoryPages {
     page_bytes: usize,
     pages_max: u64,
@@ -24,9 +24,9 @@ struct Inner {
     pages: HashMap<PageId, Bytes>,
     units: Vec<(Vec<PageWrite>, Point)>,
     last: u64,
-    /// The highest unit with a consistency point.
+    /// The last write batch that ended at a consistency point.
     point: u64,
-    /// Units up to this one survive.
+    /// Write batches up to this one survive a crash.
     synced: u64,
     refusal: Option<PagesError>,
 }
@@ -53,19 +53,19 @@ impl MemoryPages {
         }
     }
 
-    /// How many units were written.
+    /// The number of atomic write batches so far.
     #[must_use]
     pub fn units(&self) -> usize {
         self.lock().units.len()
     }
 
-    /// The units from `from` on.
+    /// The atomic write batches from index `from` on.
     #[must_use]
     pub fn units_from(&self, from: usize) -> Vec<(Vec<PageWrite>, Point)> {
         self.lock().units[from..].to_vec()
     }
 
-    /// How many units survive any crash.
+    /// The number of write batches that survive any crash.
     #[must_use]
     pub fn synced(&self) -> usize {
         usize::try_from(self.lock().synced).expect("units are in memory")
@@ -92,7 +92,7 @@ impl MemoryPages {
         (synced..=inner.units.len()).filter(whole).collect()
     }
 
-    /// The pages as the first `units` units made them.
+    /// A copy of the volume as it was after the first `units` write batches.
     #[must_use]
     pub fn after(&self, units: usize) -> MemoryPages {
         let inner = self.lock();

@@ -21,15 +21,15 @@ pub enum Birth {
 }
 
 impl SegmentHost {
-    /// Whether `arrange` would remove a segment. The layout has to be the newest then: an old one has no place for copies that
-    /// were made since.
+    /// Whether `arrange` would remove a segment. The layout has to be the newest then: an old one does not list copies that were
+    /// made since.
     #[must_use]
     pub fn removes_some(&self, layout: &Layout) -> bool {
         let segments = self.store.segments();
         segments.iter().any(|s| self.is_replaced(layout, s))
     }
 
-    /// Whether a layout has a segment's group, and no place here for the segment.
+    /// Whether a layout includes the segment's group, but no longer assigns the segment to this node.
     fn is_replaced(&self, layout: &Layout, segment: &SegmentId) -> bool {
         let group = layout.groups.get(&segment.group);
         let is_here = |group: &GroupLayout| {
@@ -90,7 +90,7 @@ impl SegmentHost {
         Ok(made)
     }
 
-    /// Remembers where a group lies. False when a newer layout of it was seen.
+    /// Records the placement of a protection group's copies. False when a newer layout of it was seen.
     fn take_layout(&self, layout: &Layout, index: GroupIndex, group: &GroupLayout) -> bool {
         let mut layouts = self.layouts.write().expect("no holder panics");
         let known = layouts

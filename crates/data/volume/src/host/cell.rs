@@ -1,4 +1,4 @@
-//! One segment as its node holds it: the protocol's core, and how far its log is handed to the store.
+//! One segment on its node: its protocol state machine, and the store position that its responses must wait for.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -19,7 +19,7 @@ const PINNED_FOR: Duration = Duration::from_secs(30);
 const DAMAGED: &str =
     "records that it had confirmed are lost: it counts again after a writer has refilled it";
 
-/// One segment.
+/// The in-memory state and locks of one segment, which is one copy of a protection group.
 pub(super) struct Cell {
     pub(super) id: SegmentId,
     state: Mutex<CellState>,
@@ -37,17 +37,17 @@ pub(super) struct CellState {
     pub(super) handed: Position,
     /// Coalescing is paused until this time, because a peer is copying pages.
     pub(super) pinned_until: Option<Instant>,
-    /// Pages copied so far, while the segment is filled from a peer.
+    /// Pages copied so far, while the segment is rebuilt from a peer.
     pub(super) filling: Option<u64>,
     /// Whether records are being pulled.
     pub(super) pulling: bool,
     /// The peer that is asked next.
     pub(super) next_peer: usize,
-    /// Why the segment takes and serves nothing.
+    /// The failure that keeps the segment from accepting writes and serving reads.
     pub(super) trouble: Option<String>,
-    /// The views for which the last coalescing kept old versions.
+    /// The LSNs of the read views for which the last coalescing kept old page versions.
     pub(super) kept_for: Vec<Lsn>,
-    /// The times at which VDLs were announced.
+    /// The times at which durable LSNs (VDLs) were announced.
     pub(super) times: Times,
     /// Whether no writer has yet confirmed that the segment is complete since its node started. Its disk may have been rolled
     /// back.

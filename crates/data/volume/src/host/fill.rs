@@ -147,8 +147,8 @@ impl SegmentHost {
             .await
     }
 
-    /// Stores another segment's VDL before its base is taken over. The history must come with it, or void records below that
-    /// VDL would pass for complete.
+    /// Stores another segment's durable LSN (VDL) before its base LSN is adopted. The log truncation history must come with it,
+    /// or truncated records below that VDL would pass for valid.
     pub(super) async fn learn(
         &self,
         cell: &Arc<Cell>,

@@ -15,16 +15,16 @@ const RECORDS_BYTES_MAX: usize = 4 << 20;
 pub struct Fork {
     /// The segment that it is a copy of. It lies on the same node.
     pub source: SegmentId,
-    /// As of when: a VDL of the source's volume, and the last record of the segment's group at or below it.
+    /// The clone point: a durable LSN (VDL) of the source volume, and the group's last record at or below it.
     pub complete: Complete,
-    /// The view that holds this VDL until all segments are made.
+    /// The id of the read view that pins the clone point until all segments are cloned.
     pub view: u64,
     /// Whether the segment may start empty if it cannot be cloned. That is allowed once a write quorum of its group exists, from
     /// which it then catches up.
     pub or_empty: bool,
 }
 
-/// The source as it was found: what its pages have, and which records follow there.
+/// The state of a clone's source segment: the LSN up to which its pages are coalesced, and its log truncations.
 struct Source {
     base: Lsn,
     history: CutHistory,
@@ -63,7 +63,7 @@ impl SegmentHost {
         Ok(is_there && self.store.found(segment)?.state.is_some())
     }
 
-    /// Whether another segment of the group was forked here with its pages.
+    /// Whether another segment of the group was cloned on this node with its pages.
     fn has_forked_sibling(&self, segment: &SegmentId) -> bool {
         self.store.segments().iter().any(|other| {
             let is_sibling = other != segment && *other == segment.sibling(other.copy);
@@ -144,7 +144,7 @@ impl SegmentHost {
         self.store.append(vec![state]).map_err(|e| disk(&e))
     }
 
-    /// Checks that the source has all that is to be forked, and nothing newer in its pages.
+    /// Checks that the source segment has all records up to the clone point, and nothing newer in its pages.
     fn find_source(&self, fork: &Fork) -> Result<Source, SegmentError> {
         let Complete { vdl, tail } = fork.complete;
         let cell = self.cell(&fork.source)?;

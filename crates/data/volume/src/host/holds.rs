@@ -9,10 +9,10 @@ use tokio::time::Instant;
 use crate::calls::{HoldAt, Keeps};
 use crate::protocol::{Lsn, VolumeId};
 
-/// How long a hold lasts that is not renewed.
+/// How long page versions stay retained for a read view that does not renew its request.
 pub(crate) const HELD_FOR: Duration = Duration::from_secs(60);
 
-/// The holds of one node.
+/// The LSNs that read views have pinned on one node, so that their page versions are retained.
 #[derive(Default)]
 pub(super) struct Holds(Mutex<BTreeMap<(VolumeId, u64), Held>>);
 
@@ -33,7 +33,7 @@ impl Holds {
                     keeps: hold.keeps,
                     until,
                 });
-                // A renewal never downgrades a hold on records, although it asks only for pages.
+                // A renewal asks only to retain pages, but must not end an earlier request to retain records.
                 if hold.keeps == Keeps::Records {
                     held.keeps = Keeps::Records;
                 }
@@ -50,7 +50,7 @@ impl Holds {
         of_records.map(|(at, _)| *at).min()
     }
 
-    /// The LSNs that pages are read at.
+    /// The LSNs that a volume's read views have pinned.
     pub(super) fn points(&self, volume: &VolumeId) -> Vec<Lsn> {
         self.held(volume).into_iter().map(|(at, _)| at).collect()
     }

@@ -1,4 +1,4 @@
-//! A damaged page is taken from a peer.
+//! Repairs a corrupt page by fetching it from a peer.
 
 use std::sync::Arc;
 

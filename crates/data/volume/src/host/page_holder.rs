@@ -47,7 +47,7 @@ impl SegmentHost {
         })
     }
 
-    /// The segment that answers when this one is asked for pages.
+    /// The segment on this node that serves page reads for this one, which may keep only its log.
     pub(super) fn page_holder(&self, segment: &SegmentId) -> Result<Arc<Cell>, SegmentError> {
         let cell = self.cell(segment)?;
         if self.has_pages(segment) {

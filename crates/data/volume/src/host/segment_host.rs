@@ -38,7 +38,7 @@ pub struct SegmentHost {
     pub(super) cells: RwLock<BTreeMap<SegmentId, Arc<Cell>>>,
     pub(super) layouts: RwLock<BTreeMap<VolumeId, Layout>>,
     pub(super) holds: Holds,
-    /// Segments that were made here and are not here any more.
+    /// Segments that were created on this node, but whose data is missing.
     pub(super) lost: Mutex<BTreeSet<SegmentId>>,
     /// Notified when a segment lacks records.
     pub(super) lacking: Notify,
@@ -248,7 +248,7 @@ impl SegmentHost {
         self.store.stopped().await.to_string()
     }
 
-    /// Its store, while that may hold unencrypted data of an older release.
+    /// The node's segment store, while that may hold unencrypted data of an older release.
     #[must_use]
     pub fn store_with_old_data(&self) -> Option<SegmentStore> {
         self.store.has_old_data().then(|| self.store.clone())

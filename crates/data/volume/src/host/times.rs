@@ -1,7 +1,7 @@
-//! The times at which VDLs were announced, by which PITR maps a time to an LSN.
+//! The times at which durable LSNs (VDLs) were announced, by which PITR maps a time to an LSN.
 //!
-//! In memory alone: after a restart of the node its peers know. The newest VDL is always there with its own time, older
-//! ones at some distance.
+//! The times are kept in memory only: after a restart, the node's peers still have them. The newest VDL is always kept with its
+//! exact time, and older ones are thinned out.
 
 use std::collections::VecDeque;
 
@@ -15,7 +15,7 @@ const APART_MS: u64 = 250;
 /// Maximum retained VDL timestamps: a quarter of an hour of a busy volume.
 const TIME_MARKS_MAX: usize = 4_096;
 
-/// One segment's VDL timestamps, ascending.
+/// The times at which one segment learned of each durable LSN (VDL), ascending.
 #[derive(Debug, Default)]
 pub(super) struct Times(VecDeque<TimeMark>);
 

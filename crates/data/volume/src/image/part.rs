@@ -6,7 +6,7 @@
 //! [2^64-1] [0] [pages 8] [xxh3 8]      the end: how many there are, and the sum over all before it
 //! ```
 //!
-//! Numbers are little-endian. A page that is not there stays as earlier files left it, or else is all zeros.
+//! Numbers are little-endian. A page that the file omits stays as earlier files left it, or else is all zeros.
 
 use std::io::{self, Read, Write};
 

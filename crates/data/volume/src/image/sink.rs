@@ -1,6 +1,6 @@
-//! Fills a volume with the pages of another one, and with what its log did to them since.
+//! Fills a volume with another volume's pages, and then replays that volume's later log records.
 //!
-//! The volume holds nothing whole before [`PageSink::finish`] has returned: whoever keeps its records says so only then.
+//! The volume is incomplete until [`PageSink::finish`] returns. Only then may the caller record it as complete.
 
 use std::sync::Arc;
 
@@ -11,10 +11,10 @@ use crate::protocol::{Change, Lsn, PageId, Record};
 use crate::view::VolumeView;
 use crate::writer::Volume;
 
-/// Pages that are written as one unit.
+/// Pages in one atomic write batch.
 const PAGES_AT_ONCE: usize = 64;
 
-/// Pages on their way into a volume. All calls block.
+/// Writes copied pages into a volume. All calls block.
 pub struct PageSink {
     volume: Arc<Volume>,
     waiting: Vec<PageWrite>,

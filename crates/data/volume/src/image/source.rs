@@ -1,4 +1,4 @@
-//! Which pages a view has, and their bytes.
+//! Lists and reads all pages of a volume snapshot (view).
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::view::VolumeView;
 /// Pages that are read at once.
 const PAGES_AT_ONCE: u64 = 256;
 
-/// The pages of a view, one run after the other. All calls block.
+/// Reads the pages of a volume snapshot (view) sequentially. All calls block.
 pub struct PageSource {
     view: Arc<VolumeView>,
     /// The unread runs of pages, the next one last.
@@ -95,7 +95,7 @@ impl PageSource {
         self.pages
     }
 
-    /// How many of them have been read.
+    /// The number of pages read so far.
     #[must_use]
     pub fn pages_read(&self) -> u64 {
         self.pages_read

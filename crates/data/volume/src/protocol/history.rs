@@ -1,8 +1,10 @@
 //! The log truncations of recoveries, which determine the records of earlier writers that are void.
 //!
 //! Invariants
-//! - A writer adds one cut, at the VDL that its recovery found, before it writes; a write quorum of each group adopts it first.
-//! - A history is taken over whole, from a higher epoch only: a recovery that died half way is overruled by the next one.
+//! - A writer adds one log truncation (cut), at the durable LSN (VDL) that its recovery found, before it writes; a write quorum
+//!   of each group adopts it first.
+//! - A truncation history is adopted as a whole, from a higher epoch only: a recovery that died half way is overruled by the next
+//!   one.
 
 use serde::{Deserialize, Serialize};
 
@@ -55,7 +57,7 @@ impl CutHistory {
         CutHistory(cuts.take_while(|cut| cut.at < vdl).collect())
     }
 
-    /// Whether a record was cut off.
+    /// Whether a recovery's log truncation has invalidated this record.
     #[must_use]
     pub fn is_void(&self, header: &RecordHeader) -> bool {
         self.0

@@ -39,7 +39,7 @@ number!(
     u64
 );
 number!(
-    /// A protection group of a volume, counted from 0: the pages from `index * pages of a group` on.
+    /// A protection group of a volume, counted from 0. Each holds a contiguous range of pages.
     GroupIndex,
     u32
 );

@@ -41,7 +41,7 @@ pub struct Sealed {
     pub scl: Lsn,
     /// The history of log truncations that the segment has adopted.
     pub history: CutHistory,
-    /// The VDL and group tail that a writer last announced.
+    /// The durable LSN (VDL) that a writer last announced, with the group's last record at or below it.
     pub complete: Complete,
     /// The headers of the segment's records above `complete.vdl`, in the order of LSNs, also beyond gaps.
     pub headers: Vec<RecordHeader>,

@@ -1,7 +1,7 @@
 //! The protocol of a volume: pure state machines and the nouns they share.
 //!
-//! `segment` is one copy of a protection group, `opening` and `writer` are a volume's only writer, before and after its
-//! recovery. Drivers carry the messages and store what is to be stored; they decide nothing.
+//! `segment` is one copy of a protection group, `opening` and `writer` are a volume's only writer, before and after its recovery.
+//! I/O drivers carry the messages and store what is to be stored; they decide nothing.
 //!
 //! Must not know sockets, files, clocks, PostgreSQL.
 

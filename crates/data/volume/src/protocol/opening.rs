@@ -7,8 +7,8 @@
 //! ```
 //! The driver sends the requests that `wanted` returns, and retries each until it is answered.
 //!
-//! A write quorum meets every acknowledged write in two segments, which may share a disk that was rolled back. So the cut waits
-//! for all segments unless a read quorum is verified (`docs/design/older-copies.md`).
+//! A write quorum meets every acknowledged write in two segments, which may share a disk that was rolled back. So the log
+//! truncation waits for all segments unless a read quorum is verified (`docs/design/older-copies.md`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ use super::{CutHistory, GroupIndex, GroupSizes, Lsn, Membership, RecordHeader, V
 pub enum Wanted {
     /// Asks the segment to promise the new epoch.
     Seal(Speaker),
-    /// Asks the segment to adopt the history, and to report its SCL.
+    /// Asks the segment to adopt the log truncation history, and to report the end of its gapless log (SCL).
     Adopt(Adopt),
 }
 
@@ -67,9 +67,9 @@ pub struct Opening {
 /// The volume's state according to a read quorum of each group, found without taking it over.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
-    /// The history of the highest epoch.
+    /// The log truncation history with the highest epoch.
     pub history: CutHistory,
-    /// The last consistency point below the first hole.
+    /// The durable LSN: the last consistency point before the first missing record.
     pub vdl: Lsn,
     /// Each group's last record at or below `vdl`.
     pub tails: BTreeMap<GroupIndex, Lsn>,
@@ -173,7 +173,7 @@ impl Opening {
         }
     }
 
-    /// The writer, once everything that is kept is at a write quorum.
+    /// Returns the writer once recovery is complete: all surviving records are at a write quorum.
     #[must_use]
     pub fn finished(&self) -> Option<Writer> {
         let history = self.decided.as_ref()?;
@@ -250,8 +250,8 @@ impl Opening {
 
 /// Derives the volume's state from the responses of at least a read quorum of each group.
 ///
-/// All of them have to be of copies that were asked when the highest VDL among them was complete already: else a group may lack
-/// what another one knows of. Copies that are sealed cannot complete anything for an older writer, so a recovery has that. A
+/// All responses must come from copies that were queried when the highest VDL among them was complete already: else a group may
+/// lack what another one knows of. Copies that are sealed cannot complete anything for an older writer, so a recovery has that. A
 /// reader, which does not seal segments, asks again until a whole round tells of no higher VDL than the round before; and the
 /// group's membership must still be the same in the catalog afterwards.
 #[must_use]

@@ -1,9 +1,9 @@
 //! Which of a group's segments on one node keeps pages. Pure.
 //!
-//! Two sets of pages on one disk protect against little, and double the work. So one segment of a node, the **keeper**, has
+//! Two sets of pages on one disk protect against little, and double the work. So one segment of a node, the **page holder**, has
 //! pages, and the others have only their log (SIGMOD 2018, section 4.2). All of them count in quorums.
 //!
-//! Invariant: a segment drops a record, or its pages, only when the keeper's pages have as much.
+//! Invariant: a segment drops a record, or its pages, only when the node's page-holding segment has coalesced at least as far.
 
 use super::Lsn;
 
@@ -21,7 +21,7 @@ pub struct Sibling {
 /// Whether a segment has pages. Earlier variants are preferred as the node's page holder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PagesState {
-    /// It has all pages up to its base.
+    /// The segment has all pages, up to its base LSN.
     Whole,
     /// The segment is copying pages from a peer.
     Filling,
@@ -29,7 +29,7 @@ pub enum PagesState {
     Absent,
 }
 
-/// A segment's next step about pages.
+/// A segment's next action on its pages: build them, fetch them, or leave them to another segment on its node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PagesDuty {
     /// Turn its records into its own pages.
@@ -38,7 +38,7 @@ pub enum PagesDuty {
     RelyOn(Sibling),
     /// Copy pages from a peer: no segment of this node has any.
     Fetch,
-    /// A sibling is getting the pages.
+    /// Wait: another segment on this node is copying the pages from a peer.
     Wait,
 }
 
@@ -70,7 +70,7 @@ mod tests {
     use super::PagesState::{Absent, Filling, Whole};
     use super::*;
 
-    /// Every state of three siblings.
+    /// Every combination of states of three segments on one node.
     fn nodes() -> impl Iterator<Item = Vec<Sibling>> {
         (0..6_usize.pow(3)).map(|number| {
             let sibling = |copy| {

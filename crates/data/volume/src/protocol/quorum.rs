@@ -2,8 +2,8 @@
 //!
 //! Invariants
 //! - Every read quorum meets every write quorum, and two write quorums meet (`SIGMOD 2017`, section 2.1).
-//! - While a segment is being replaced a group has two sets. A write needs the write quorum of both, so whichever set stays
-//!   has everything. A read quorum is one of the first set: the second set's new segment may not be filled yet.
+//! - While a segment is being replaced a group has two membership sets. A write needs the write quorum of both, so whichever set
+//!   stays has everything. A read quorum is one of the first set: the second set's new segment may not be filled yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +43,7 @@ impl Membership {
         }
     }
 
-    /// Every copy of any set.
+    /// Every copy in either membership set.
     #[must_use]
     pub fn copies(&self) -> BTreeSet<u32> {
         self.sets.iter().flatten().copied().collect()
@@ -102,7 +102,7 @@ impl Membership {
         })
     }
 
-    /// Ends a change: with `keep_new` the new copy stays, else the suspect one. None when no change is under way.
+    /// Ends a copy's replacement: with `keep_new` the new copy stays, else the suspect one. None when no change is under way.
     #[must_use]
     pub fn settled(&self, keep_new: bool) -> Option<Membership> {
         let [old, new] = &self.sets[..] else {

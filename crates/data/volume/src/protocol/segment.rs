@@ -1,13 +1,14 @@
-//! One segment: how far its chain reaches, what it has promised, what it takes and what it refuses. Pure.
+//! The state machine of one segment: its gapless log, its promised epoch, and which requests it accepts. Pure.
 //!
-//! It reckons with headers; the records themselves lie in the store. Whoever drives it stores what `Stored` says and lets
-//! an answer out only when the store has synced everything that was handed to it before.
+//! The state machine works on record headers; the records are in the store. Its driver persists what `Stored` lists, and responds
+//! only once the store has synced everything queued before.
 //!
 //! Invariants
-//! - `promised` and the history's epoch never fall; a record is taken only from the writer whose history is adopted.
-//! - No record that is held is void by the history.
+//! - `promised` and the truncation history's epoch never fall; a record is accepted only from the writer whose history is
+//!   adopted.
+//! - The segment holds no record that a known log truncation has invalidated.
 //! - `scl` is the end of the unbroken chain of previous LSNs that begins at `base`.
-//! - `base` is at or below the VDL that a writer told: what is coalesced is never cut off.
+//! - `base` is at or below the durable LSN (VDL) that a writer announced, so coalesced records are never truncated.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +26,8 @@ pub struct SegmentState {
     pub history: CutHistory,
     /// Requests with an older membership epoch are rejected.
     pub membership: MembershipEpoch,
-    /// The last VDL and group tail that a writer announced, as of the last write of this state.
+    /// The last durable LSN (VDL) and last durable record of the group that a writer announced, as of the last write of this
+    /// state.
     pub complete: Complete,
 }
 
@@ -41,7 +43,7 @@ pub struct Stored {
     pub records: Vec<usize>,
 }
 
-/// One segment.
+/// The protocol state machine of one segment, which is one copy of a protection group.
 #[derive(Debug, Clone)]
 pub struct Segment {
     state: SegmentState,
@@ -89,7 +91,7 @@ impl Segment {
         self.scl
     }
 
-    /// The latest VDL and group tail that the writer has announced.
+    /// The latest durable LSN (VDL) that the writer has announced, with the group's last record at or below it.
     #[must_use]
     pub fn complete(&self) -> Complete {
         self.state.complete
@@ -101,8 +103,8 @@ impl Segment {
         self.scl < self.tail || !self.beyond.is_empty()
     }
 
-    /// Whether a page may be read here as it is when the group's log ends at `need`. It is to be read as of `need`, not of the
-    /// volume's VDL: a segment that has not heard of the last recovery may hold void records between the two.
+    /// Whether this segment can serve pages as of its group's record `need`. Reads must use `need`, not the volume's VDL: a
+    /// segment that missed the last recovery may hold truncated records between the two.
     #[must_use]
     pub fn reaches(&self, need: Lsn) -> bool {
         self.scl >= need
@@ -111,7 +113,7 @@ impl Segment {
     /// Takes records of the writer.
     ///
     /// # Errors
-    /// When the speaker is not the one whose history is adopted, or goes by an older membership.
+    /// When the sender is not the writer whose truncation history the segment has adopted, or has an older membership epoch.
     pub fn append(&mut self, message: &Append) -> Result<Stored, Refusal> {
         self.listen(message.speaker)?;
         if self.state.history.epoch() != message.speaker.epoch {
@@ -130,7 +132,7 @@ impl Segment {
     /// Promises to reject lower epochs, and reports the segment's records and state.
     ///
     /// # Errors
-    /// When a higher epoch, or this one by another history, was promised already.
+    /// When the segment has promised a higher epoch, or the sender has an older membership epoch.
     pub fn seal(&mut self, speaker: Speaker) -> Result<(Sealed, Stored), Refusal> {
         self.listen(speaker)?;
         let stored = self.agree(speaker);
@@ -140,7 +142,7 @@ impl Segment {
     /// Reports the segment's records and state as `seal` does, without the promise.
     ///
     /// # Errors
-    /// When whoever asks goes by an older membership.
+    /// When the requester has an older membership epoch.
     pub fn survey(&self, membership: MembershipEpoch) -> Result<Sealed, Refusal> {
         if membership < self.state.membership {
             return Err(Refusal::Membership(self.state.membership));
@@ -239,9 +241,9 @@ impl Segment {
         stored
     }
 
-    /// Pages hold everything up to `base`: headers at or below it are forgotten. A copy of a peer's pages may bring it above
-    /// the own chain. The state has to be stored with the pages: a segment that comes back with a base above the VDL that it
-    /// knows cannot say what lies between.
+    /// Records that the pages include everything up to `base`, and drops the headers at or below it. Copying a peer's pages may
+    /// raise it above this segment's gapless log. Store the state with the pages: a segment that restarts with a base above its
+    /// known VDL cannot report the records between.
     pub fn rebase(&mut self, base: Lsn) {
         self.base = self.base.max(base);
         self.held = self.held.split_off(&self.base.next());
@@ -297,7 +299,7 @@ impl Segment {
             stored.discard.extend(new.map(|cut| (cut.at, cut.epoch)));
             self.relink();
         }
-        // Records known under the older history may now be void.
+        // Records known under the older truncation history may have been truncated.
         let last = self.held.keys().next_back().copied();
         self.tail = self.state.complete.tail.max(last.unwrap_or_default());
     }

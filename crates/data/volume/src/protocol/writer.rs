@@ -1,9 +1,10 @@
-//! A volume's only writer: hands out LSNs and reckons what is complete. Pure.
+//! A volume's only writer: allocates LSNs, and tracks which are durable. Pure.
 //!
 //! Invariants
 //! - LSNs are handed out without gaps, and at most `LSN_ALLOCATION_LIMIT` of them stand above VDL: the next writer begins
 //!   above all of them.
-//! - PGCL of a group, VCL and VDL never fall. VDL <= VCL, and every record at or below VCL is at a write quorum of its group.
+//! - A group's complete LSN (PGCL), the volume complete LSN (VCL) and the volume durable LSN (VDL) never fall. VDL <= VCL, and
+//!   every record at or below VCL is at a write quorum of its group.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -19,13 +20,13 @@ pub const LSN_ALLOCATION_LIMIT: u64 = 1_000_000;
 #[derive(Debug, Clone)]
 struct Group {
     membership: Membership,
-    /// The last record handed out.
+    /// The last LSN allocated in this group.
     last: Lsn,
     /// The end of each copy's gapless chain of records (its SCL).
     reached: BTreeMap<u32, Lsn>,
-    /// PGCL: how far a write quorum reaches.
+    /// The protection group complete LSN (PGCL), up to which a write quorum has all records.
     complete: Lsn,
-    /// The last record at or below VDL.
+    /// The group's last record at or below the volume's durable LSN (VDL).
     tail: Lsn,
     /// Records above `tail`.
     above_tail: VecDeque<Lsn>,
@@ -42,9 +43,9 @@ pub struct Writer {
     vcl: Lsn,
     vdl: Lsn,
     groups: BTreeMap<GroupIndex, Group>,
-    /// Records above VCL with their groups, and whether each is a consistency point.
+    /// Records above the volume complete LSN (VCL), with their groups, and whether each is a consistency point.
     incomplete: VecDeque<(Lsn, GroupIndex, bool)>,
-    /// How many records stand above VDL and at or below VCL.
+    /// The number of records that have reached a quorum (VCL), but follow the last durable consistency point (VDL).
     between: usize,
     /// The last record, when it is no consistency point.
     open: Option<Lsn>,
@@ -66,9 +67,9 @@ pub enum NoLsn {
 pub struct RecoveredGroup {
     /// The copies that count towards quorums.
     pub membership: Membership,
-    /// The last record at or below VDL.
+    /// The group's last record at or below the volume's durable LSN (VDL).
     pub tail: Lsn,
-    /// How far each copy that answered reaches.
+    /// The end of each responding copy's gapless log (its SCL).
     pub reached: BTreeMap<u32, Lsn>,
 }
 
@@ -113,13 +114,14 @@ impl Writer {
         self.epoch
     }
 
-    /// The history that segments must have adopted.
+    /// The history of log truncations that segments must have adopted.
     #[must_use]
     pub fn history(&self) -> &CutHistory {
         &self.history
     }
 
-    /// The last consistency point at or below VCL: what a recovery is sure to keep.
+    /// The volume durable LSN: the last consistency point up to which all records have a write quorum. A recovery is sure to keep
+    /// it.
     #[must_use]
     pub fn vdl(&self) -> Lsn {
         self.vdl
@@ -252,7 +254,7 @@ impl Writer {
         });
     }
 
-    /// The VDL and group tail to announce to a group's segments.
+    /// The durable LSN (VDL) and the group's last record at or below it, to announce to the group's segments.
     #[must_use]
     pub fn complete(&self, index: GroupIndex) -> Complete {
         Complete {
@@ -282,7 +284,7 @@ impl Writer {
         self.groups.keys().copied()
     }
 
-    /// How far a copy is known to reach.
+    /// The known end of a copy's gapless log (its SCL).
     #[must_use]
     pub fn reach_of(&self, index: GroupIndex, copy: u32) -> Lsn {
         let group = self.groups.get(&index);
@@ -290,7 +292,7 @@ impl Writer {
         reached.copied().unwrap_or_default()
     }
 
-    /// PGCL: how far a write quorum of the group reaches.
+    /// The protection group complete LSN (PGCL), up to which a write quorum of the group has all records.
     #[must_use]
     pub fn quorum_has(&self, index: GroupIndex) -> Lsn {
         let group = self.groups.get(&index);
@@ -323,12 +325,13 @@ impl Writer {
             let every = second
                 .difference(&group.membership.sets[0])
                 .all(|new| group.reached.get(new).is_some_and(|lsn| *lsn >= group.tail));
-            // Records that reached quorum before the change may be only at the first set's write quorum, even above the tail.
+            // Records that reached quorum before the membership change may be only at the old set's write quorum, even above the
+            // group's last durable record.
             every && settled.reached_by_write_quorum(&group.reached) >= group.complete
         })
     }
 
-    /// The last record, when it is no consistency point: a mark has to follow before VDL can pass it.
+    /// The last record, if it is not a consistency point. One must follow before the durable LSN (VDL) can pass it.
     #[must_use]
     pub fn open(&self) -> Option<Lsn> {
         self.open

@@ -1,4 +1,4 @@
-//! The format of a file of the log.
+//! The format of an archived redo log file.
 //!
 //! ```text
 //! "QRTREDOL" [version 4] [bytes of a page 4] [pages of a group 8] [number 8] [after 8] [bytes 4] [volume]
@@ -31,7 +31,7 @@ const RECORD_BYTES_MAX: u32 = 1 << 20;
 /// Longest name of a volume.
 const VOLUME_BYTES_MAX: u32 = 1 << 10;
 
-/// Why a file of the log cannot be read or written.
+/// Why an archived redo log file cannot be read or written.
 #[derive(Debug, thiserror::Error)]
 pub enum RedoError {
     /// The file cannot be read or written.
@@ -71,7 +71,7 @@ pub enum RedoEntry {
     TimeMark(TimeMark),
 }
 
-/// Writes a file of the log.
+/// Writes an archived redo log file.
 pub struct RedoWriter<W> {
     out: W,
     compresses: bool,
@@ -194,7 +194,7 @@ fn plain(record: Record) -> Result<Record, RedoError> {
     Ok(Record { change, ..record })
 }
 
-/// Reads a file of the log. It returns no compressed records.
+/// Reads an archived redo log file. It returns no compressed records.
 pub struct RedoReader<R> {
     from: R,
     sum: Xxh3,

@@ -6,9 +6,9 @@
 //! ```
 //!
 //! Invariants
-//! - Only what lies at or below a VDL is read: nothing of it is ever cut off by a recovery.
-//! - Each record is followed by the one that follows it in the log: LSNs have no gaps between cuts, so nothing can be
-//!   missing unnoticed, of whichever protection group.
+//! - Only what lies at or below a durable LSN (VDL) is read: nothing of it is ever cut off by a recovery.
+//! - Records are read in LSN order. LSNs have no gaps between log truncations, so a missing record of any protection group is
+//!   detected.
 //!
 //! Owns the format of the files. Must not know where they are kept.
 

@@ -30,13 +30,13 @@ pub enum ReadError {
     Unavailable(String),
 }
 
-/// A volume's segments, for whoever reads its log.
+/// Reads a volume's redo log from its segments.
 pub struct RedoSource {
     finder: Finder,
     own: NodeId,
 }
 
-/// A segment that has everything of its group up to a VDL.
+/// A segment that has all of its group's records up to a durable LSN (VDL).
 #[derive(Debug, Clone)]
 struct Holder {
     segment: SegmentId,
@@ -78,7 +78,7 @@ impl RedoSource {
             .await;
     }
 
-    /// Releases the hold on the segments' records.
+    /// Stops the segments from retaining log records for this reader.
     pub async fn let_go(&self) {
         self.finder.hold(None, &BTreeSet::new()).await;
     }
@@ -188,7 +188,7 @@ pub struct RedoReading<'a> {
     walk: Walk,
     /// The last record received from each group.
     asked: BTreeMap<GroupIndex, Lsn>,
-    /// Which of a group's holders is asked first.
+    /// Which of a group's up-to-date segments is queried first.
     turn: usize,
     /// The pending timestamps, the next one last.
     time_marks: Vec<TimeMark>,

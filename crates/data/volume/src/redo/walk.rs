@@ -1,7 +1,7 @@
 //! Joins the logs of protection groups into the one order that they were written in. Pure.
 //!
-//! Invariant: what is given out is the record that follows the one before by the history of cuts, up to a VDL; a record that
-//! is missing stops the walk.
+//! Invariant: records come out in LSN order, skipping only truncated ranges, up to a durable LSN (VDL). A missing record stops
+//! the merge.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -28,7 +28,7 @@ pub(super) enum Step {
 }
 
 impl Walk {
-    /// From what follows `after` up to `to`, a VDL at or above it.
+    /// Starts a merge of the records after `after`, up to the durable LSN `to`, which must not be below it.
     pub(super) fn new(after: Lsn, to: Lsn) -> Walk {
         assert!(after <= to, "a VDL does not fall");
         Walk {
@@ -54,7 +54,7 @@ impl Walk {
         }
     }
 
-    /// Takes the next records of a group in. Those that are void, behind, or beyond the end are dropped.
+    /// Buffers a group's next records. Those that are truncated, already merged, or beyond the end are dropped.
     pub(super) fn offer(&mut self, group: GroupIndex, records: Vec<Record>) {
         let ahead = self.ahead.entry(group).or_default();
         for record in records {

@@ -18,12 +18,12 @@ use super::segment_store::{Registry, SegmentStore};
 const PAGE_BYTES_MAX: u32 = 1 << 20;
 
 impl SegmentStore {
-    /// Adds entries to the log, in their order and after those of calls that have returned. They are read at once, and kept
-    /// once [`SegmentStore::synced`] says so. After a crash a part of the call's entries may be there: the first ones. Does
-    /// not wait for disks.
+    /// Adds entries to the log, in their order and after those of calls that have returned. They are readable at once, and
+    /// durable once [`SegmentStore::synced`] says so. After a crash a part of the call's entries may survive: the first ones.
+    /// Does not wait for disks.
     ///
     /// # Errors
-    /// When an entry does not fit what the store holds, too much waits, or the store has stopped. Nothing is appended then.
+    /// When an entry contradicts the store's state, the write queue is full, or the store has stopped. Nothing is appended then.
     pub fn append(&self, entries: Vec<Entry>) -> Result<Position, StoreError> {
         let log = self.log();
         log.progress.check()?;
@@ -149,9 +149,9 @@ impl SegmentStore {
     }
 }
 
-/// Whether each entry fits what the store holds after the ones before it.
+/// Validates each entry against the store's state, including the effects of the entries before it.
 fn check(registry: &Registry, entries: &[Entry]) -> Result<(), StoreError> {
-    // Bytes of the pages of segments that these entries make; none for those that they drop.
+    // The page size of each segment that these entries create; none for those that they drop.
     let mut changed: HashMap<&SegmentId, Option<u32>> = HashMap::new();
     let page_bytes = |changed: &HashMap<&SegmentId, Option<u32>>, id: &SegmentId| {
         let stored = || registry.get(id).map(|segment| segment.page_bytes);

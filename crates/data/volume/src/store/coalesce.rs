@@ -38,8 +38,8 @@ impl SegmentStore {
     /// Returns the last record that is coalesced. Blocks on disks; one call for a segment runs at a time.
     ///
     /// # Errors
-    /// `BadPage` and `BadRecord`: mend it from a peer, then call again; what came before it is coalesced. Else when the
-    /// segment is unknown or the store has stopped.
+    /// `BadPage` and `BadRecord`: repair the page or record from a peer, then call again; what came before it is coalesced. Else
+    /// when the segment is unknown or the store has stopped.
     pub fn coalesce(
         &self,
         segment: &SegmentId,
@@ -189,7 +189,7 @@ impl SegmentStore {
         Ok(Some((lsn, len)))
     }
 
-    /// Removes the versions that nobody can read any more. A view may keep many for days, and these are passed over.
+    /// Removes the page versions that nobody can read any more. A read view may keep many for days, and these are passed over.
     fn sweep(
         &self,
         segment: &Arc<Segment>,
@@ -210,7 +210,7 @@ impl SegmentStore {
         Ok(())
     }
 
-    /// Removes some versions that nobody can read; where to go on, if anywhere.
+    /// Removes a batch of page versions that nobody can read. Returns where to resume, if any remain.
     fn remove_superseded(
         &self,
         segment: &Arc<Segment>,

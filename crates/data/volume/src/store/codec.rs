@@ -117,7 +117,7 @@ impl Kind {
     }
 }
 
-/// Adds a frame; its bytes, header included.
+/// Appends a log frame, and returns its size including the header.
 pub(super) fn push_frame(
     out: &mut Vec<u8>,
     number: u32,
@@ -143,9 +143,9 @@ pub(super) fn push_frame(
 pub(super) struct Frame {
     pub(super) number: u32,
     pub(super) kind: Kind,
-    /// Bytes with the header.
+    /// The frame's size in bytes, including its header.
     pub(super) len: usize,
-    /// None when the checksum does not fit.
+    /// The frame's payload; none if its checksum does not match.
     pub(super) payload: Option<Bytes>,
 }
 

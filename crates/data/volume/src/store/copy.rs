@@ -14,10 +14,10 @@ use super::read::check_age;
 use super::segment::{Segment, UNREADABLE};
 use super::segment_store::SegmentStore;
 
-/// Pages in their newest versions, and where to go on; none at the end.
+/// Pages in their newest versions, and the page to resume at; none at the end.
 pub type PagesPart = (Vec<(PageId, Lsn, Bytes)>, Option<PageId>);
 
-/// Damaged pages with the LSNs of their versions, and where to go on; none at the end.
+/// Damaged pages with the LSNs of their versions, and the page to resume at; none at the end.
 pub type Scrubbed = (Vec<(PageId, Lsn)>, Option<PageId>);
 
 impl SegmentStore {
@@ -139,8 +139,8 @@ impl SegmentStore {
 
     /// Pages from `from` on in their newest stored versions, whole: about `bytes_max` bytes of them, at least one if there is
     /// one. Pages without a row are zeros and left out. They exclude uncoalesced records: the receiver takes the records above
-    /// this segment's `coalesced_to` besides. While a peer copies, coalesce nothing above where it began, or what is coalesced
-    /// behind its back is missing there. Blocks on disks.
+    /// this segment's `coalesced_to` besides. While a peer copies, coalesce nothing above where it began, or the peer misses
+    /// changes to the pages that it has already copied. Blocks on disks.
     ///
     /// # Errors
     /// `BadPage` when one is damaged; else when the segment is unknown or the store has stopped.
@@ -258,8 +258,8 @@ impl SegmentStore {
         Ok(())
     }
 
-    /// Removes all pages of the segment. It keeps its log, and serves no page until [`SegmentStore::set_base`] ends a filling,
-    /// also after a restart. Blocks on disks.
+    /// Removes all pages of the segment. It keeps its log, and serves no page until [`SegmentStore::set_base`] completes a
+    /// rebuild, also after a restart. Blocks on disks.
     ///
     /// # Errors
     /// When the segment is unknown or the store has stopped.
@@ -321,7 +321,7 @@ impl SegmentStore {
         Ok((damaged, None))
     }
 
-    /// Gives back some space of versions that are gone. False if there is none to give. Blocks on disks.
+    /// Reclaims some disk space of removed page versions. False if there is nothing to reclaim. Blocks on disks.
     ///
     /// # Errors
     /// When the store has stopped.

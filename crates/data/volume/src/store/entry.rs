@@ -22,7 +22,7 @@ pub enum Entry {
         /// The record.
         record: Record,
     },
-    /// The state of the segment's protocol, in place of the one before. It also clears the reported [`Damage`].
+    /// The segment's protocol state, which replaces the previous one. It also clears the reported [`Damage`].
     State {
         /// The segment's id.
         segment: SegmentId,
@@ -73,7 +73,7 @@ pub struct FoundSegment {
 pub struct Damage {
     /// The highest record that was appended before the damage. All that followed it in the log is dropped.
     pub sound_to: Lsn,
-    /// A [`Entry::Discard`] may be among what was lost: records that are there may be void.
+    /// A [`Entry::Discard`] may be among what was lost: the surviving records may include truncated ones.
     pub discards_lost: bool,
     /// The state may be older than the last one that was synced, or missing.
     pub state_lost: bool,
@@ -110,7 +110,7 @@ pub enum Following {
     Records(Vec<Record>),
     /// Some of the requested records were coalesced into pages. The requester must copy pages, or ask for records above `above`.
     Gone {
-        /// Records above this are there.
+        /// The records above this LSN are still in the log.
         above: Lsn,
     },
 }

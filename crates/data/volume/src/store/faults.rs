@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 pub struct Faults {
     syncs_fail: AtomicBool,
     writes_fail: AtomicBool,
-    /// Steps of a truncation that are still carried out; 0 for all.
+    /// The steps of a log truncation that still run before an injected failure; 0 for no failure.
     steps_left: AtomicU32,
 }
 

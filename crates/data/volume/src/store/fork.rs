@@ -1,7 +1,8 @@
-//! Forking a segment, which shares its pages with the copy, and folding layers that are shared no more.
+//! Clones a segment copy-on-write, and merges page layers that are no longer shared.
 //!
 //! Invariants
-//! - A layer is removed when no segment has it. One that a single segment has left is folded into that one's own.
+//! - A copy-on-write layer is removed when no segment uses it. If only one segment uses it, it is merged into that segment's
+//!   writable layer.
 //! - Changing layers requires the layering lock, and the page write locks of the affected segments.
 
 use std::collections::BTreeMap;
@@ -15,9 +16,9 @@ use super::page_store::{Batch, Meta, Version};
 use super::segment::Segment;
 use super::segment_store::SegmentStore;
 
-/// The progress of merging a formerly shared layer into a segment's own.
+/// The progress of merging a formerly shared copy-on-write layer into a segment's writable layer.
 enum Folded {
-    /// The page to go on with.
+    /// The merge resumes at this page.
     To(PageId),
     /// All of it.
     All,
@@ -207,8 +208,8 @@ impl SegmentStore {
         Ok(folded)
     }
 
-    /// Removes all that is stored of the segment's pages, and what lay below them if nobody else has it. The caller holds the
-    /// layering lock and the page write lock. `batch` takes effect once the segment has no page left.
+    /// Removes all that is stored of the segment's pages, and the copy-on-write layers below them that no other segment uses. The
+    /// caller holds the layering lock and the page write lock. `batch` takes effect once the segment has no page left.
     pub(super) fn empty_layers(
         &self,
         segment: &Segment,
@@ -231,7 +232,7 @@ impl SegmentStore {
         self.sweep_layers()
     }
 
-    /// Removes the layers that no segment has. The caller holds the layering lock.
+    /// Removes the copy-on-write layers that no segment uses. The caller holds the layering lock.
     pub(super) fn sweep_layers(&self) -> Result<(), StoreError> {
         let store = &self.inner.pages;
         let progress = &self.log().progress;
@@ -244,7 +245,7 @@ impl SegmentStore {
         Ok(())
     }
 
-    /// The number of segments that use each layer.
+    /// The number of segments that use each copy-on-write layer.
     fn layers_in_use(&self) -> BTreeMap<u32, usize> {
         let mut in_use = BTreeMap::new();
         for segment in self.all_segments() {
@@ -255,7 +256,7 @@ impl SegmentStore {
         in_use
     }
 
-    /// Takes the lock for changing layers. It comes before any page write lock.
+    /// Takes the lock for changing copy-on-write layers. It comes before any page write lock.
     pub(super) fn layering(&self) -> MutexGuard<'_, ()> {
         let layering = self.inner.layering.lock();
         layering.unwrap_or_else(PoisonError::into_inner)

@@ -7,7 +7,7 @@ use crate::protocol::Lsn;
 pub struct Keep {
     /// Readers may request any LSN from this one on.
     pub from: Lsn,
-    /// Individual LSNs below that range.
+    /// Individual LSNs below `from` that readers may still request.
     pub points: Vec<Lsn>,
 }
 
@@ -16,7 +16,7 @@ pub struct Keep {
 pub(super) struct Kept {
     /// The segment can be read at any LSN from this one on.
     pub(super) oldest: Lsn,
-    /// Individual LSNs below that range, ascending.
+    /// Individual LSNs below `oldest` that stay readable, ascending.
     pub(super) points: Vec<Lsn>,
 }
 

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! Invariants
-//! - A layer that a segment has below its own is never written to. A page lies where the first of its layers has a row.
+//! - The layers below a segment's writable layer are read-only. A page is read from the topmost layer that has it.
 
 use std::iter::Peekable;
 use std::sync::{Arc, OnceLock};
@@ -30,7 +30,7 @@ const DEPTH_MAX: usize = 16;
 /// Rows of a shared layer whose pages are listed in memory, at most.
 pub(super) const LISTED_ROWS_MAX: usize = 4_096;
 
-/// Where a segment's pages lie.
+/// The stack of copy-on-write layers that holds a segment's pages.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Layers {
     /// The segment's writable layer, which reads search first.
@@ -76,7 +76,7 @@ impl Layers {
     }
 }
 
-/// A stored page version, and whether it is in the segment's own layer.
+/// A stored page version, and whether it is in the segment's writable copy-on-write layer.
 pub(super) struct Found {
     pub(super) version: Version,
     pub(super) is_own: bool,
@@ -150,14 +150,14 @@ impl PageStore {
         Merged::new(layers.all().map(of_layer), |page: &PageId| *page)
     }
 
-    /// An unused layer number.
+    /// An unused number for a copy-on-write layer.
     pub(super) fn free_layer(&self) -> Result<u32, StoreError> {
         let highest = self.layers()?.into_iter().max().unwrap_or(0);
         Ok(highest.saturating_add(1).max(FIRST_LAYER))
     }
 }
 
-/// Layers' rows by page; of a page only those of the first layer that has it.
+/// Merges the rows of copy-on-write layers in page order. Each page comes only from the topmost layer that has it.
 struct Merged<I: Iterator, F> {
     layers: Vec<Peekable<I>>,
     page_of: F,

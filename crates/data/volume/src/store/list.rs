@@ -10,7 +10,7 @@ use super::read::check_age;
 use super::segment::Segment;
 use super::segment_store::SegmentStore;
 
-/// Pages, and where to go on; none at the end.
+/// A batch of page ids, and the page to resume at; none at the end.
 type PagesListed = (Vec<PageId>, Option<PageId>);
 
 impl SegmentStore {

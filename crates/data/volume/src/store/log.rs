@@ -1,8 +1,8 @@
 //! The log's queue and its writer.
 //!
-//! Appends put their frames into a buffer, in the order of the calls. The thread takes the whole buffer as one batch, writes it,
-//! syncs once, and notifies the waiters; what arrives meanwhile is the next batch. A commit on a lane does the same on its own
-//! thread if the writer is idle, and so saves two wake-ups.
+//! Appends put their frames into a buffer, in the order of the calls. The writer thread takes the whole buffer as one batch,
+//! writes it, syncs once, and notifies the waiters; what arrives meanwhile is the next batch. A commit on a dedicated fast-path
+//! connection (lane) does the same on its own thread if the writer is idle, and so saves two wake-ups.
 
 use std::fs::File;
 use std::io;
@@ -36,7 +36,7 @@ pub(super) struct Queue {
     /// The next segment's number.
     pub(super) next_number: u32,
     stopping: bool,
-    /// How many [`Gathering`]s exist.
+    /// The number of [`Gathering`] guards, which delay the writer thread so that appends share one fsync.
     pub(super) gatherings: usize,
 }
 

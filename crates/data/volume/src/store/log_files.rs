@@ -76,12 +76,12 @@ impl LogFiles {
         self.read_files().keys().next().copied().unwrap_or(0)
     }
 
-    /// The whole file that starts there.
+    /// Reads the whole log file that starts at position `start`.
     pub(super) fn contents(&self, start: u64) -> io::Result<Bytes> {
         Ok(Bytes::from(fs::read(self.path(start))?))
     }
 
-    /// Makes a file with these batches and makes it the newest one. One of that start is replaced.
+    /// Creates the newest log file, with these batches. Replaces any file with the same start position.
     pub(super) fn create(
         &self,
         start: u64,
@@ -110,7 +110,7 @@ impl LogFiles {
         Ok(file)
     }
 
-    /// Removes the file that starts there.
+    /// Removes the log file that starts at position `start`.
     pub(super) fn remove(&self, start: u64) -> io::Result<()> {
         fs::remove_file(self.path(start))?;
         self.sync_folder()?;

@@ -15,9 +15,9 @@
 //! - [`SegmentStore::list_pages`] says which pages there are.
 //! - [`SegmentStore::coalesce`] applies records to pages and truncates the log. Nothing of this happens by itself: the caller
 //!   calls it for each segment every now and then.
-//! - A segment that a peer's log cannot fill is filled from its pages: [`SegmentStore::clear_pages`], then
-//!   [`SegmentStore::fill`] with what the peer's [`SegmentStore::pages`] gives, then [`SegmentStore::set_base`] with the
-//!   peer's coalesced LSN from when the copy began, then records from there on.
+//! - A segment that cannot catch up from a peer's log is rebuilt from the peer's pages: [`SegmentStore::clear_pages`], then
+//!   [`SegmentStore::fill`] with what the peer's [`SegmentStore::pages`] gives, then [`SegmentStore::set_base`] with the peer's
+//!   coalesced LSN from when the copy began, then records from there on.
 //! - `append`, `synced`, `headers`, `extent` and `usage` do not block on disks. All else does: from a task, call it through
 //!   `tokio::task::spawn_blocking`.
 //!

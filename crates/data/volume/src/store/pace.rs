@@ -1,7 +1,7 @@
 //! Background work yields to commits.
 //!
-//! A node has a greater share of the processors than engines have, so the scheduler would let its background work go first.
-//! That work rests between short steps instead, for as long as the log takes writes.
+//! A node has a greater share of the processors than engines have, so the scheduler would let its background work go first. That
+//! work sleeps between short steps instead, for as long as the log takes writes.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};

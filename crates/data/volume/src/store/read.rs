@@ -162,7 +162,7 @@ impl SegmentStore {
         })
     }
 
-    /// The bytes of a version.
+    /// Reads a stored page version's bytes.
     pub(super) fn content(
         &self,
         segment: &Segment,
@@ -173,7 +173,7 @@ impl SegmentStore {
             .sound(self.inner.pages.content(&segment.id, version))
     }
 
-    /// The record that the slot stands for; none when its log file was removed meanwhile.
+    /// Reads the log record that an index entry points to; none when its log file was removed meanwhile.
     pub(super) fn record_of(
         &self,
         segment: &Segment,

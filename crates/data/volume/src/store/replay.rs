@@ -1,8 +1,7 @@
 //! Replays the log files into each segment's state.
 //!
-//! Damage of a frame whose header is intact is damage of one segment; where no header can be read, all segments may have had
-//! something. Of a damaged segment the records that follow are dropped; a state that follows counts, as it replaces whatever was
-//! before it.
+//! A corrupt frame with an intact header affects one segment. Without a readable header, any segment may be affected. A damaged
+//! segment's later records are dropped. A later state entry still counts, as it replaces the previous state.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -30,7 +29,7 @@ pub(super) struct Replayed {
     pub(super) next_number: u32,
     /// Whether anything was damaged.
     pub(super) damaged: bool,
-    /// Where the last hole is.
+    /// The position of the log's last unreadable range.
     hole: Option<u64>,
 }
 
@@ -70,7 +69,7 @@ impl Building {
     }
 }
 
-/// Reads all files; the log ends at `end`. Frames of a segment before its restart are passed over.
+/// Reads all files; the log ends at `end`. Frames of a segment before its restart marker are passed over.
 pub(super) fn replay(
     files: &LogFiles,
     end: u64,

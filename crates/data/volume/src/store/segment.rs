@@ -131,7 +131,8 @@ pub(super) struct Index {
     kept: Kept,
     /// The readable LSNs as of the last removal of old page versions, so that the next one can skip unchanged ranges.
     pub(super) swept: Kept,
-    /// The last record at or below each point that is kept. A view holds its volume's LSN, and reads a group as of that record.
+    /// The last record at or below each retained read LSN. A read view pins its volume's LSN, and reads a group as of that
+    /// record.
     tails: BTreeMap<Lsn, Lsn>,
     pub(super) gone_to: Lsn,
     /// Bytes of the frames above `coalesced_to`, and of those at or below.

@@ -31,7 +31,7 @@ pub(super) struct Inner {
     pub(super) registry: RwLock<Registry>,
     /// Numbers of segments that were dropped and may have rows in the page store.
     pub(super) dropped: Mutex<Vec<Arc<Segment>>>,
-    /// Held while layers change.
+    /// Held while copy-on-write layers change.
     pub(super) layering: Mutex<()>,
     /// Held while the log is truncated.
     pub(super) truncating: Mutex<()>,

@@ -38,7 +38,7 @@ impl SegmentStore {
     /// it; a node whose segments only take states calls it by itself now and then. Blocks on disks.
     ///
     /// # Errors
-    /// `BadRecord` when a record that is needed is damaged: mend it. Else when the store has stopped.
+    /// `BadRecord` when a record that is needed is damaged: repair it. Else when the store has stopped.
     pub fn truncate_log(&self) -> Result<(), StoreError> {
         let truncating = self.inner.truncating.lock();
         let _one = truncating.unwrap_or_else(PoisonError::into_inner);
@@ -264,7 +264,7 @@ impl SegmentStore {
     }
 }
 
-/// Records above `after` that stand before `end`.
+/// A batch of the records above the LSN `after` whose log position is before `end`.
 fn chunk_before(segment: &Segment, after: Lsn, end: u64) -> Vec<Slot> {
     let index = segment.index();
     let mut bytes = 0;

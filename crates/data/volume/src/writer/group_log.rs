@@ -55,7 +55,7 @@ impl GroupLog {
         taken
     }
 
-    /// Lets records go that every copy has, and beyond the bound those that a write quorum has.
+    /// Drops buffered records that every copy has. Above the size limit, also drops those that a write quorum has.
     pub(super) fn trim(&mut self, all_have: Lsn, quorum_has: Lsn) {
         while let Some(first) = self.records.front() {
             let lsn = first.header.lsn;

@@ -1,7 +1,8 @@
 //! The fast path of a commit: the thread that syncs sends the records and reads the answers itself.
 //!
-//! It takes a node's lane only if that node has confirmed all that it was sent. It counts only an answer in which every copy has all
-//! records. After any other outcome the node's sender sends them again, and deals with refusals and failures as always.
+//! The fast path uses a node's dedicated connection (lane) only if that node has confirmed all that it was sent. It counts only
+//! an answer in which every copy has all records. After any other outcome the node's background sender task sends them again, and
+//! deals with refusals and failures as always.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};

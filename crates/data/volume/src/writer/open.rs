@@ -1,4 +1,4 @@
-//! Takes a volume over: runs the protocol's `Opening` against its segments.
+//! Takes a volume over for a new writer: runs the recovery protocol (`Opening`) against its segments.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 //! - A sync sends records only to the quickest nodes that make a write quorum. The others get them in larger batches, or as
 //!   soon as the quorum is late.
 //!
-//! Invariant: no record is a consistency point while a deferred change has no record.
+//! Invariant: no record is a consistency point while a buffered page change is not yet logged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -152,7 +152,8 @@ impl Outgoing {
         }
     }
 
-    /// Makes one record of each deferred page. The last one is a consistency point if the last unit ended at one.
+    /// Turns each page's buffered changes into one log record. The last record is a consistency point if the last write batch
+    /// ended at one.
     fn record_deferred(&mut self) {
         let is_point = self.point == Point::Consistent;
         if is_point && self.deferred.is_empty() && self.core.open().is_some() {

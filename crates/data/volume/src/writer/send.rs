@@ -1,7 +1,7 @@
 //! Senders: one for each protection group and node, with several calls under way.
 //!
-//! A node answers with how far each of its copies reaches on disk. After a failure a sender begins again where its copies
-//! stand; segments take what they have already for granted.
+//! A node responds with each copy's durable position (SCL). After a failure, a sender resends from those positions, and segments
+//! ignore duplicates.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -48,7 +48,7 @@ struct Task {
     place: Place,
     copies: Vec<u32>,
     wakeup: Arc<Notify>,
-    /// The VDL in the last call, and its time. None after a failure.
+    /// The durable LSN (VDL) announced in the last RPC, and its time. None after a failure.
     told: Option<(Lsn, Instant)>,
 }
 
@@ -163,7 +163,7 @@ impl Task {
         });
     }
 
-    /// The lowest SCL among this node's copies.
+    /// The lowest end of a gapless log (SCL) among this node's copies.
     fn stand(&self) -> Lsn {
         let inner = self.shared.lock();
         let reached = self

@@ -14,9 +14,9 @@ use crate::writer::volume::Volume;
 pub struct VolumeStatus {
     /// The writer's epoch.
     pub epoch: VolumeEpoch,
-    /// The last consistency point at or below VCL.
+    /// The volume durable LSN: the last consistency point at or below `vcl`.
     pub vdl: Lsn,
-    /// Every record at or below it is at a write quorum.
+    /// The volume complete LSN: every record at or below it has reached a write quorum.
     pub vcl: Lsn,
     /// The last record.
     pub last: Lsn,
@@ -39,7 +39,7 @@ pub struct GroupStatus {
     pub membership: MembershipEpoch,
     /// Whether the replacement copy has caught up, so that the copy which it replaces may be removed.
     pub filled: bool,
-    /// PGCL: how far a write quorum reaches.
+    /// The protection group complete LSN (PGCL), up to which a write quorum has all records.
     pub complete: Lsn,
     /// Its copies.
     pub copies: Vec<CopyStatus>,

@@ -67,7 +67,7 @@ impl Shared {
         self.inner.lock().expect("no holder panics")
     }
 
-    /// Wakes the threads that wait for VDL or for buffer space.
+    /// Wakes the threads that wait for the durable LSN (VDL) to advance, or for buffer space.
     pub(super) fn ring(&self) {
         self.changed.notify_all();
     }
@@ -194,7 +194,7 @@ impl Volume {
         });
     }
 
-    /// Asks for another group when the last one fills up.
+    /// Asks for another protection group when the last one fills up.
     fn look_ahead(&self, page: PageId) {
         let wanted = *self.shared.wanted_groups.borrow();
         let last = self

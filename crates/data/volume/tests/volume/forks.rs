@@ -1,5 +1,4 @@
-//! Volumes that begin as another one and share its pages: what each writes afterwards, what is left when nodes or the other
-//! volume go.
+//! Tests of copy-on-write volume clones: later writes, and the loss of nodes or of the other volume.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -45,8 +44,8 @@ async fn texts(pages: Arc<impl Pages + 'static>) -> BTreeMap<u64, String> {
     .await
 }
 
-/// A region with a volume: "old" on all pages and in pages, with a view of that, "log" on every second one and in the log
-/// alone.
+/// A region with a volume whose pages all say "old" and are coalesced, and a view of that state. Every second page then gets
+/// "log", which stays uncoalesced.
 async fn written() -> (Region, Arc<Volume>, Arc<quorate_volume::VolumeView>) {
     let region = Region::start().await;
     let volume = Arc::new(region.open(1).await.unwrap());
@@ -131,7 +130,7 @@ async fn a_node_that_was_away_takes_its_segments_from_the_others() {
     assert_eq!(made.len(), 4);
     let expected = texts(volume.clone()).await;
     drop(reader);
-    // Without a hold, the source's segments in this zone coalesce past the clone point, and cannot be cloned.
+    // With no LSN pinned, the source's segments in this zone coalesce past the clone point, and cannot be cloned.
     region.revive('c').await;
     put(&volume, 0..PAGES, "new").await;
     region.wait_for(|status| !status.lacks_records, 'c').await;

@@ -6,7 +6,7 @@ use quorate_volume::{Pages, PagesError, Point, Volume};
 
 use crate::support::{Region, blocking, bytes, put, starts_with};
 
-/// The writes to files that the threads of lanes have made in this process.
+/// The number of file writes that the threads of fast-path connections have made in this process.
 fn writes_on_lanes() -> u64 {
     let of_thread = |thread: std::io::Result<std::fs::DirEntry>| {
         let folder = thread.ok()?.path();

@@ -85,7 +85,7 @@ async fn all_nodes_killed_and_revived_have_what_was_synced() {
             let lsn = volume.write(unit, Point::Consistent).unwrap();
             volume.sync(lsn).unwrap();
         }
-        // Half of a unit that recovery must not end with.
+        // Half of an operation, without a consistency point: recovery must not end with it.
         let half = vec![bytes(901, 0, b"half")];
         volume.write(half, Point::Inside).unwrap();
     })

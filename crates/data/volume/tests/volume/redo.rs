@@ -30,7 +30,7 @@ fn put(volume: &Volume, unit: Vec<PageWrite>) -> Lsn {
     lsn
 }
 
-/// Waits until segments know so much to be complete.
+/// Waits until the segments report the log as durable up to `lsn`.
 async fn complete(redo: &RedoSource, lsn: Lsn) -> Complete {
     let known = async {
         loop {
@@ -91,7 +91,7 @@ async fn the_log_of_two_writers_and_two_groups_fills_another_volume() {
             );
         }
         put(&first, vec![at(900, 0, &[7; 8_192])]);
-        // Half of a unit: the next writer cuts it off.
+        // Half of an operation, without a consistency point: the next writer truncates it.
         first
             .write(vec![at(901, 0, b"half")], Point::Inside)
             .unwrap();

@@ -46,7 +46,7 @@ async fn what_was_acknowledged_is_found_where_nobody_writes_and_nobody_was_told(
     for zone in ['a', 'b', 'c'] {
         region.kill(zone);
     }
-    // Two answer for each of these zones: four, and with one zone alone two, which are too few.
+    // Each zone has two segments. One zone alone is below the read quorum, and two zones reach it.
     region.revive('b').await;
     let few = region.surviving(6).await.err().unwrap();
     assert!(few.to_string().contains("three segments"), "{few}");

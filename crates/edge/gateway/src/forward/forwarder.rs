@@ -1,4 +1,4 @@
-//! The choice of an endpoint, and the call to it.
+//! Chooses the upstream endpoint for a forwarded AWS call, and sends the call.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -26,7 +26,7 @@ use super::upstream::{Upstream, describe_decoded, malformed, remove_of_connectio
 
 /// The name that stands for all services without an endpoint of their own.
 pub const DEFAULT: &str = "default";
-/// Marks a forwarded call, so that it cannot go round in a circle.
+/// The header that marks a forwarded call, to detect forwarding loops.
 const FORWARDED: &str = "x-quorate-forwarded";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for the response headers. A Lambda function may run for 15 minutes.
@@ -38,7 +38,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 const READ_BYTES_MAX: usize = 16 << 20;
 const READ_TIMEOUT: Duration = Duration::from_secs(50);
 
-/// The other endpoints, by the signing names of their services.
+/// Forwards AWS calls to upstream endpoints, chosen by the service's signing name.
 pub struct Forwarder {
     upstreams: BTreeMap<String, Upstream>,
     account: HeaderValue,
@@ -139,7 +139,7 @@ impl Forwarder {
         Ok(response)
     }
 
-    /// Passes a call on, and reads all of its answer.
+    /// Forwards a request, and buffers the entire response.
     pub(crate) async fn ask(
         &self,
         scope: &Scope,
@@ -175,7 +175,7 @@ impl Forwarder {
             .map_err(|e| self.failed(&scope.service, &e))?
     }
 
-    /// Makes a call for one of the gateway's own services.
+    /// Calls an upstream endpoint on behalf of one of the gateway's own services.
     ///
     /// # Errors
     /// When the endpoint does not answer.

@@ -2,7 +2,8 @@
 //!
 //! Invariants
 //! - Only the configuration chooses where a call goes. No redirect is followed.
-//! - The client's key, signature, session token and cookies stay here. Each call is signed again with the other side's key.
+//! - The client's key, signature, session token and cookies are never forwarded. Each call is signed again with the upstream
+//!   endpoint's key.
 
 mod forwarder;
 mod subnets;

@@ -1,4 +1,4 @@
-//! The zones and VPCs of subnets, from the endpoint that has EC2.
+//! Looks up the zones and VPCs of subnets at the upstream EC2 endpoint.
 
 use http::Request;
 use http::header::CONTENT_TYPE;

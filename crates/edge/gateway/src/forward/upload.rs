@@ -1,4 +1,4 @@
-//! A client's body on its way to the other side, piece by piece.
+//! Streams a client's request body to the upstream endpoint.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};

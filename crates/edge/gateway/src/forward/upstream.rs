@@ -1,4 +1,4 @@
-//! One other endpoint, and a request as that endpoint gets it.
+//! An upstream endpoint, and how forwarded requests are rewritten and signed for it.
 
 use http::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_LENGTH, HOST};
 use http::uri::Scheme;
@@ -41,7 +41,7 @@ const PRESIGNED: [&str; 7] = [
     "SignedHeaders",
 ];
 
-/// An endpoint that serves other services.
+/// An endpoint to which calls for other AWS services are forwarded.
 pub struct Upstream {
     /// The endpoint's URL, validated by [`parse_url`].
     pub url: Uri,

@@ -1,4 +1,4 @@
-//! A URL that takes JSON. It may hold a token, so no error names it.
+//! Posts JSON to a webhook. Its URL may contain a token, so no error includes it.
 
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
@@ -26,7 +26,7 @@ impl Webhook {
     /// Sends one message.
     ///
     /// # Errors
-    /// A sentence, unless the answer's status is one of success.
+    /// An error message, unless the response has a success status.
     pub async fn post(&self, json: &str) -> Result<(), String> {
         let mut plain = HttpConnector::new();
         plain.enforce_http(false);

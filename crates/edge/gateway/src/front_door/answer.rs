@@ -5,7 +5,7 @@ use http::header::{CONNECTION, CONTENT_TYPE, HeaderValue};
 use http::{Response, StatusCode};
 use quorate_wire::error::FrontDoorError;
 
-/// A whole answer of the given type.
+/// Builds a complete, unstreamed response with the given content type.
 pub(crate) fn whole(
     status: StatusCode,
     content_type: &'static str,
@@ -134,7 +134,7 @@ pub(crate) fn not_ready() -> FrontDoorError {
     }
 }
 
-/// 403 for a reset of a region that keeps its data.
+/// 403 for a reset request outside test mode.
 pub(crate) fn no_reset() -> FrontDoorError {
     FrontDoorError {
         status: StatusCode::FORBIDDEN,
@@ -143,7 +143,7 @@ pub(crate) fn no_reset() -> FrontDoorError {
     }
 }
 
-/// 403 for a scope whose region is no region.
+/// 403 for a signature whose credential scope has an invalid region name.
 pub(crate) fn unknown_region(region: &str) -> FrontDoorError {
     FrontDoorError {
         status: StatusCode::FORBIDDEN,

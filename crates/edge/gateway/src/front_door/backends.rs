@@ -1,4 +1,4 @@
-//! The services behind the front door. A reset replaces them, while the door keeps its port and its connections.
+//! The services behind the API listener. A test mode reset replaces them, while the listener keeps its port and its connections.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub struct Backends {
     pub(crate) forwarder: Arc<Forwarder>,
     /// Answers `/metrics`.
     pub metrics: Option<Arc<dyn MetricsPage>>,
-    /// Answers browsers.
+    /// Serves the console's pages to browsers.
     pub browser: Option<Arc<dyn BrowserPages>>,
     /// Set in test mode.
     pub test_mode: Option<TestMode>,
@@ -53,7 +53,7 @@ struct State {
     is_ready: bool,
 }
 
-/// Connects a front door to its backends. Requests wait while there are none.
+/// Connects the API listener to its backends. Requests wait while there are none.
 #[derive(Default)]
 pub struct Switch {
     state: watch::Sender<State>,
@@ -61,7 +61,7 @@ pub struct Switch {
 }
 
 impl Switch {
-    /// Lets requests through.
+    /// Installs the backends, which releases waiting requests.
     pub fn connect(&self, backends: Backends) {
         self.state
             .send_modify(|state| state.backends = Some(Arc::new(backends)));

@@ -1,4 +1,4 @@
-//! Reads a request's body within its bounds: bytes of one, bytes of all, time.
+//! Reads a request's body, subject to a size limit, a memory budget for all bodies, and a timeout.
 
 use std::sync::Arc;
 

@@ -17,7 +17,7 @@ pub trait BrowserPages: Send + Sync {
     /// Whether a request without a signature is for one of these pages.
     fn has(&self, method: &Method, target: &str) -> bool;
 
-    /// Answers a request whose body the front door has read within its bounds.
+    /// Answers a browser's request. The API listener has already buffered its body.
     fn answer(
         &self,
         peer: SocketAddr,
@@ -30,7 +30,7 @@ pub trait BrowserPages: Send + Sync {
 pub enum PageBody {
     /// The complete body; empty once it has been sent.
     Whole(Bytes),
-    /// Pieces that are sent as they come, until the sender is dropped.
+    /// Chunks that are sent as they come, until the sender is dropped.
     Stream(mpsc::Receiver<Bytes>),
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// Settings of the front door.
+/// Settings of the API listener.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct FrontDoorConfig {
@@ -15,11 +15,11 @@ pub struct FrontDoorConfig {
     pub tls_required: bool,
     /// Maximum concurrent connections. Beyond it, an idle connection is evicted for each new one (see `places`).
     pub connections_max: usize,
-    /// Bytes of a request's line and headers.
+    /// Maximum size of a request's line and headers.
     pub header_bytes_max: usize,
-    /// Headers of a request.
+    /// Maximum number of headers in a request.
     pub headers_max: usize,
-    /// Bytes of one request's body.
+    /// Maximum size of one request's body.
     pub body_bytes_max: u32,
     /// Bytes of all bodies held at once; a request that does not fit waits, then gets 503.
     pub bodies_bytes_max: u32,
@@ -27,13 +27,13 @@ pub struct FrontDoorConfig {
     pub body_bytes_free: u32,
     /// Time for a new connection's first byte to come, and again for its TLS handshake.
     pub first_byte_timeout_ms: u64,
-    /// Time for a request's line and headers to come, also the time that a kept connection may idle.
+    /// Timeout for receiving a request's line and headers. It is also the idle timeout of keep-alive connections.
     pub header_timeout_ms: u64,
     /// Time for a request's body to come.
     pub body_timeout_ms: u64,
     /// Time for a service to answer.
     pub answer_timeout_ms: u64,
-    /// Time for requests under way to end when the front door stops.
+    /// The grace period for in-flight requests when the API listener shuts down.
     pub shutdown_timeout_ms: u64,
 }
 

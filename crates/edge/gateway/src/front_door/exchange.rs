@@ -25,7 +25,7 @@ use crate::front_door::{answer, body, pages};
 
 const REQUEST_ID: &str = "x-amzn-requestid";
 
-/// An answer of our own, or one that streams from another endpoint.
+/// An HTTP response: either generated here, or streamed from an upstream endpoint.
 pub(crate) type Reply = Response<Either<PageBody, Incoming>>;
 
 pub(crate) fn reply(response: Response<Bytes>) -> Reply {

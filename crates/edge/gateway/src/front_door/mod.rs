@@ -1,4 +1,4 @@
-//! The AWS API's door: HTTP/1.1 in, checked signatures, one `Service` each.
+//! The AWS API's HTTP/1.1 listener: it verifies each request's signature, and dispatches the request to a `Service`.
 //!
 //! ```text
 //! accept ─► read head ─► local page?        (/health, /metrics: unsigned; the console checks its own sessions)
@@ -8,7 +8,7 @@
 //! Invariants
 //! - No service sees a request whose signature has not been checked, except in test mode.
 //! - Every buffer and wait has a bound in `FrontDoorConfig`.
-//! - A client without a key keeps nobody else out: neither by connections nor by bodies that do not end.
+//! - An unauthenticated client cannot starve others, either by holding connections or by sending endless bodies.
 
 mod answer;
 mod backends;

@@ -40,7 +40,7 @@ pub(crate) fn is_unsigned_read(method: &Method, headers: &HeaderMap) -> bool {
         && !headers.contains_key(header::AUTHORIZATION)
 }
 
-/// Our health page, or one of LocalStack's.
+/// The health response for this path, if it is our health URL or one of LocalStack's.
 pub(crate) fn health_at(path: &str, is_ready: bool) -> Option<Response<Bytes>> {
     let page = match path {
         "/health" => return Some(health(is_ready)),

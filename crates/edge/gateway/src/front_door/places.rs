@@ -144,10 +144,10 @@ impl Drop for Seat {
 mod tests {
     use super::*;
 
-    /// Its address, whether it has shown a key, and since when it is idle.
+    /// A test connection: its address's last octet, whether it has authenticated, and its idle seconds.
     type Seated = (u8, bool, Option<i64>);
 
-    /// Connections by their last octet: whether they are known, and since how many seconds they are idle.
+    /// Returns which of these test connections would be evicted.
     fn leaving(sitters: &[Seated]) -> Option<u64> {
         let now = Instant::now() + Duration::from_secs(1_000);
         let timestamp = |ago: i64| match u64::try_from(ago) {

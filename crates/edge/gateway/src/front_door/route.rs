@@ -1,4 +1,4 @@
-//! One call of an API: its signature, and the service or the other endpoint that answers it.
+//! Verifies an API call's signature, and routes the call to a local service or an upstream endpoint.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -42,7 +42,7 @@ pub(crate) struct ApiRequest<'a> {
     pub(crate) id: &'a str,
 }
 
-/// A client that is let in.
+/// A client whose request has passed authentication.
 struct Admitted {
     scope: Scope,
     region: RegionName,
@@ -326,7 +326,7 @@ impl ApiRequest<'_> {
         }
     }
 
-    /// The service that the request is for, as far as it says so itself.
+    /// The service that the request claims to be for, before any verification.
     fn addressed(&self) -> Option<&Arc<dyn Service>> {
         let services = &self.backends.services;
         match self.claimed {

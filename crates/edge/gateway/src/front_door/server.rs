@@ -30,7 +30,7 @@ use crate::front_door::exchange::Hall;
 use crate::front_door::places::{Places, Seat};
 use crate::front_door::tls::{self, DoorTls};
 
-/// Pause after the kernel had no descriptor for a connection.
+/// Backoff after `accept` fails, as when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// How long an answer may lie unread by its client.
@@ -87,7 +87,7 @@ impl FrontDoor {
         self.listener.local_addr()
     }
 
-    /// Serves until `shutdown`; requests under way are then answered, within a bound.
+    /// Serves until `shutdown`, then gives in-flight requests a bounded time to finish.
     pub fn run(self, shutdown: CancellationToken) -> Boxed<'static, ()> {
         Box::pin(self.accept(shutdown))
     }

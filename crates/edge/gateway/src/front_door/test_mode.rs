@@ -12,7 +12,7 @@ use quorate_wire::error::FrontDoorError;
 /// A `POST` to this path removes all resources.
 pub const RESET_PATH: &str = "/_quorate/reset";
 
-/// The facts that stand in for a checked signature.
+/// Test mode's settings, including the account and regions that would otherwise come from a verified signature.
 pub struct TestMode {
     /// The account of every caller.
     pub account: AccountId,
@@ -20,7 +20,7 @@ pub struct TestMode {
     pub regions: Vec<RegionName>,
     /// Requests run here, so that a reset ends them and all tasks that they have started.
     pub runtime: Handle,
-    /// Set where each access key has tables of its own.
+    /// Deletes one access key's tables. Set only if each access key has tables of its own.
     pub reset_key: Option<KeyReset>,
 }
 

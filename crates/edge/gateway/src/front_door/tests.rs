@@ -1,4 +1,4 @@
-//! Real sockets against a door with one service that tells what it was given.
+//! Tests of the API listener over real sockets, with one service that echoes its requests.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

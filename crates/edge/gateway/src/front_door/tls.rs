@@ -17,7 +17,7 @@ use quorate_wire::error::FrontDoorError;
 /// The first byte of every TLS connection, and of no HTTP request.
 pub(super) const HANDSHAKE: u8 = 0x16;
 
-/// The certificate of a front door. Clones share it.
+/// The API listener's replaceable TLS certificate. Clones share it.
 #[derive(Clone, Default)]
 pub struct DoorTls(watch::Sender<Option<TlsAcceptor>>);
 

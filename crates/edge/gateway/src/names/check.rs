@@ -15,9 +15,9 @@ use super::known::Names;
 
 /// Interval for polling the file that records the host's DNS setup.
 const POLL_EVERY: Duration = Duration::from_secs(1);
-/// Polls between two checks of a host that resolves the names.
+/// The number of polls between two test lookups, once this host resolves the endpoints' DNS names.
 const POLLS_BETWEEN: u32 = 30;
-/// Consecutive failed lookups after which clients no longer get names. A single query may be lost.
+/// Consecutive failed lookups after which the API reports IP addresses instead of DNS names. A single query may be lost.
 const MISSES_MAX: u32 = 3;
 
 /// Maintains our entries in the hosts file, and has the relay advertise names while this host resolves them.

@@ -10,12 +10,12 @@ use tokio_util::sync::CancellationToken;
 
 use crate::relay::Relay;
 
-/// Settings of the names.
+/// Settings of the DNS server for endpoints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NamesConfig {
     /// Where the server listens, by UDP and TCP.
     pub listen: SocketAddr,
-    /// How old answers are, to try an application against a resolver that is behind.
+    /// How stale DNS answers are, to test an application against a lagging resolver.
     pub stale_ms: u64,
     /// The percentage of queries that fail, to test an application against a flapping resolver.
     pub failing_percent: u8,
@@ -23,7 +23,7 @@ pub struct NamesConfig {
 
 type Addresses = Arc<BTreeMap<String, IpAddr>>;
 
-/// The names of a relay's endpoints.
+/// The DNS names of a relay's endpoints, with their addresses.
 pub(super) struct Names {
     pub(super) config: NamesConfig,
     pub(super) relay: Relay,
@@ -49,7 +49,7 @@ impl Names {
         rand::rng().random_range(0..100) < self.config.failing_percent
     }
 
-    /// The address that answers give for a name in lower case.
+    /// Resolves a lower-case DNS name to the address that is currently served for it.
     pub(super) fn find(&self, name: &str) -> Option<IpAddr> {
         if name == self.probe {
             return Some(self.config.listen.ip());
@@ -57,7 +57,7 @@ impl Names {
         self.told().get(name).copied()
     }
 
-    /// The names that answers currently serve, after the configured staleness.
+    /// The DNS names and addresses currently served. They lag by the configured staleness.
     fn told(&self) -> Addresses {
         let seen = self.seen.lock().expect("no holder panics");
         let newest = seen.iter().rev().find(|(since, _)| self.is_told(*since));
@@ -75,14 +75,14 @@ impl Names {
         if seen.back().is_none_or(|(_, last)| *last != names) {
             seen.push_back((Instant::now(), names));
         }
-        // Drop the versions that answers no longer serve.
+        // Drop the versions of the DNS name table that are too old even for deliberately stale answers.
         while seen.get(1).is_some_and(|(since, _)| self.is_told(*since)) {
             seen.pop_front();
         }
     }
 }
 
-/// Learns each change of the relay's endpoints.
+/// Updates the DNS name table whenever the relay's endpoints change.
 pub(super) async fn follow(names: Arc<Names>, stop: CancellationToken) {
     let mut wakeup = names.relay.changes();
     loop {

@@ -1,7 +1,7 @@
 //! Names for endpoints: a small DNS server, and whether this host resolves them.
 //!
-//! Clients get names only where the host resolves them. Setting up a host writes a note file; without it, the host's resolver is
-//! never queried.
+//! The API reports DNS names only where the host resolves them. Setting up a host writes a note file; without it, the host's
+//! resolver is never queried.
 
 mod answer;
 mod check;
@@ -38,7 +38,7 @@ pub enum Resolution {
 
 /// Starts the DNS server for a relay's endpoints, and has the relay advertise names while this host resolves them.
 ///
-/// `note` is the file in which a [`Resolution`] stands once somebody has set the host up. Returns where the server listens.
+/// `note` is the file that records the host's [`Resolution`], once DNS is set up. Returns the DNS server's address.
 ///
 /// # Errors
 /// When the server's port is taken; the hosts file is maintained all the same.
@@ -52,7 +52,8 @@ pub async fn start(
     tokio::spawn(known::follow(names.clone(), stop.clone()));
     let listens = serve::start(names.clone(), stop).await;
     let mut check = Check::new(names, note);
-    // Check before the first request, so that clients that got names before get them again. A slow resolver is not waited for.
+    // Test DNS resolution before the first request, so that the API keeps reporting DNS names across a restart. A slow resolver
+    // is not waited for.
     let first = tokio::time::timeout(FIRST_POLL, check.poll()).await;
     tracing::debug!(
         in_time = first.is_ok(),

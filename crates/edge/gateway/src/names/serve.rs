@@ -1,4 +1,4 @@
-//! The server's sockets.
+//! The DNS server's UDP and TCP sockets.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,12 +16,12 @@ use super::known::Names;
 
 /// Maximum size of a DNS query. Longer messages are truncated, and do not parse.
 const QUESTION_BYTES: usize = 4_096;
-/// How long a connection may say nothing, or not take an answer.
+/// Read and write timeout of a TCP connection to the DNS server.
 const IDLE: Duration = Duration::from_secs(5);
 /// Maximum concurrent TCP connections to the DNS server. Few are needed, since our answers fit into UDP.
 const CONNECTIONS: usize = 32;
 
-/// Listens by UDP and TCP on one port; returns which.
+/// Starts the DNS server on one port for UDP and TCP, and returns its address.
 pub(super) async fn start(names: Arc<Names>, stop: &CancellationToken) -> io::Result<SocketAddr> {
     let datagrams = UdpSocket::bind(names.config.listen).await?;
     let at = datagrams.local_addr()?;

@@ -1,4 +1,4 @@
-//! The server for names, asked as resolvers ask it.
+//! Tests of the DNS server, with queries as resolvers send them.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -147,7 +147,7 @@ async fn questions_come_by_tcp_too_and_rubbish_ends_the_connection() {
             .unwrap(),
         0
     );
-    // Datagrams that are no questions have no answer, and the next one has.
+    // Malformed datagrams get no response, and the server still answers the next valid query.
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     for rubbish in [&b""[..], b"\0", &[0xff; 600]] {
         socket.send_to(rubbish, world.at).await.unwrap();

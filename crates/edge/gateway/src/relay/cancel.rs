@@ -1,7 +1,7 @@
 //! PostgreSQL's cancel request: a connection of its own whose first and only packet names a backend.
 //!
-//! It is not relayed: whether a cancel may reach the backend is the target's node to say (a backend
-//! that waits for its standby must not be cancelled).
+//! A cancel request is not relayed. The database's node decides whether to deliver it: a backend that waits for its standby must
+//! not be cancelled.
 
 use std::net::SocketAddr;
 
@@ -16,7 +16,7 @@ const CANCEL_BYTES_MIN: usize = 16;
 /// 1234.5678.
 const CANCEL_CODE: [u8; 4] = [0x04, 0xd2, 0x16, 0x2e];
 
-/// Brings cancel requests to the node of the target.
+/// Delivers PostgreSQL cancel requests to the node that runs the target database.
 pub trait CancelHandler: Send + Sync {
     /// Hands on a cancel request that came to an endpoint. As in PostgreSQL nothing is answered,
     /// whether it worked or not.
@@ -34,13 +34,14 @@ pub trait CancelHandler: Send + Sync {
 pub(crate) enum Opening {
     /// Too few bytes have arrived to tell.
     Unclear,
-    /// A session.
+    /// An ordinary database session.
     Session,
     /// A cancel request, whole.
     Cancel,
 }
 
-/// Says what a connection opens with. Any byte that no cancel request has settles it.
+/// Classifies a connection's first bytes as a PostgreSQL cancel request or a session. The first byte that fits no cancel request
+/// means a session.
 pub(crate) fn classify(first: &[u8]) -> Opening {
     let (length, rest) = first.split_at(first.len().min(4));
     let seen = rest.len().min(CANCEL_CODE.len());

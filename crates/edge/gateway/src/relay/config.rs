@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub struct RelayConfig {
     /// The address that endpoints share.
     pub address: IpAddr,
-    /// Addresses for endpoints whose port is taken there.
+    /// Further IP addresses, for endpoints whose port is already taken at the shared address.
     pub own_addresses: Vec<IpAddr>,
     /// Whether endpoints listen on all addresses, and take only ports of the range: a container publishes no others.
     pub published: bool,
@@ -32,10 +32,10 @@ pub struct RelayConfig {
     pub connect_pause_ms: u64,
     /// The longest pause before trying again to bind an endpoint's port that is taken.
     pub bind_pause_max_ms: u64,
-    /// Threads that copy; 0 for one for each core, at most four. One thread costs less CPU than two, but on a
-    /// busy machine the scheduler gives it the share of one among all the database's processes.
+    /// The number of relay threads; 0 means one for each core, at most four. One thread costs less CPU than two, but on a busy
+    /// machine the scheduler gives it the share of one among all the database's processes.
     pub lanes: usize,
-    /// Connections of one endpoint; more are closed as they come.
+    /// Maximum connections to one endpoint. Further ones are closed at once.
     pub connections_max: usize,
     /// The file descriptor budget for all endpoints' connections. One endpoint may use no more than remains free for the others.
     pub files_max: usize,

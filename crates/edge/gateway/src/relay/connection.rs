@@ -1,4 +1,4 @@
-//! One connection from its first byte to its last.
+//! The lifecycle of one relayed database connection.
 
 use std::io;
 use std::net::{SocketAddr, TcpStream as StdStream};
@@ -24,7 +24,7 @@ use crate::relay::stats::add;
 const KEEPALIVE_RETRIES: u32 = 3;
 const KNOCK_EVERY: Duration = Duration::from_secs(1);
 
-/// Relays one client. Runs on a copying thread; `me` aborts it.
+/// Relays one client's connection, on a relay thread. `me` is the abort handle of this task.
 pub(crate) async fn carry(line: Arc<Line>, client: StdStream, peer: SocketAddr, me: AbortHandle) {
     let outcome = match TcpStream::from_std(client) {
         Ok(client) => carry_inner(&line, client, &me).await,
@@ -94,8 +94,8 @@ struct Opened<'a> {
     membership: Membership<'a>,
 }
 
-/// Reads what the connection opens with and connects to the target, both at once. None when it is
-/// over: the client left, or it was a cancel request, which has been handed on.
+/// Reads the client's first bytes while connecting to the target. None if the client disconnected, or sent a cancel request,
+/// which has been dispatched.
 async fn open<'a>(
     line: &'a Arc<Line>,
     client: &mut TcpStream,

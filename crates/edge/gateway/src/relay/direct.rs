@@ -1,8 +1,8 @@
 //! Connections that reach their target without a relay, where the kernel can hand them over (`quorate_steering`).
 //!
-//! An endpoint's new connections are led to its target while it has a single one, that one is on this host and lets clients in,
-//! and its record says that nothing needs to be seen on the way. All others come to the relay's listener, as if there were no more
-//! than that: they wait there for a target.
+//! The kernel steers an endpoint's new connections to its target if that is the only one, runs on this host and accepts clients.
+//! The endpoint's record must also allow bypassing the relay. All other connections reach the relay's listener, and wait there
+//! for a target.
 //!
 //! Invariants
 //! - Steered connections are cut like relayed ones when their target or its epoch changes: the kernel ends the connections,
@@ -30,7 +30,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// How long the relay needs at most to accept the connections queued on its own listener.
 const TAKEN: Duration = Duration::from_millis(50);
 
-/// Steers an endpoint's connections for as long as the endpoint is there. The relay has to listen on its address meanwhile.
+/// Has the kernel steer an endpoint's connections straight to its database, until the endpoint is removed. The relay must keep
+/// listening on its address.
 pub(crate) async fn lead(line: &Line) {
     let at = line.at.on(line.shared.config.address);
     let (Some(steering), SocketAddr::V4(at)) = (&line.shared.steering, at) else {

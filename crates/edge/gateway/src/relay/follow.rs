@@ -36,7 +36,7 @@ pub(crate) struct Shared {
     /// The file descriptors that the open connections use.
     pub(crate) files: AtomicUsize,
     pub(crate) lanes: Lanes,
-    /// The runtime that made the relay.
+    /// The Tokio runtime on which the relay was started. It runs listeners and cancel requests.
     pub(crate) control: Handle,
     pub(crate) cancels: Option<Arc<dyn CancelHandler>>,
     /// The kernel's connection steering; none if it is unsupported or disabled.
@@ -44,16 +44,16 @@ pub(crate) struct Shared {
     reservations: Reservations,
     terminator: Mutex<Option<Arc<dyn Terminator>>>,
     lines: Mutex<BTreeMap<(RegionName, String), Arc<Line>>>,
-    /// Raised with each endpoint that comes, goes or moves.
+    /// A counter that is incremented whenever an endpoint is added, removed or moved.
     changes: watch::Sender<u64>,
-    /// The endpoints at which a connection finds no target.
+    /// Broadcasts the endpoints at which a client is waiting because no database serves them.
     pub(crate) knocks: broadcast::Sender<(RegionName, String)>,
-    /// Whether clients are told names of endpoints.
+    /// Whether the API reports endpoints by DNS name instead of IP address.
     tells_names: AtomicBool,
     stop: CancellationToken,
 }
 
-/// One endpoint that is followed.
+/// The relay's state for one database endpoint.
 pub(crate) struct Line {
     pub(crate) region: RegionName,
     pub(crate) id: String,
@@ -61,7 +61,7 @@ pub(crate) struct Line {
     pub(crate) protocol: EndpointProtocol,
     pub(crate) slot: Slot,
     pub(crate) listening: AtomicBool,
-    /// Whether connections were steered past the relay.
+    /// Whether the kernel steered connections straight to the database, bypassing the relay.
     pub(crate) leads: AtomicBool,
     /// Notified of each connection that reaches the relay although steering is active.
     pub(crate) knock: Notify,
@@ -69,18 +69,18 @@ pub(crate) struct Line {
     pub(crate) shared: Arc<Shared>,
 }
 
-/// The endpoint relays of a gateway. A handle: cheap to clone; all ends with the token it was started with.
+/// A cheaply cloned handle to a gateway's TCP relays for database endpoints. They stop when their cancellation token fires.
 #[derive(Clone)]
 pub struct Relay {
     shared: Arc<Shared>,
 }
 
 impl Relay {
-    /// Starts the copying threads. Nothing listens before `follow` or `reserve`. Without a handler
-    /// cancel requests are dropped, as if they had come too late.
+    /// Starts the relay threads. Nothing listens before `follow` or `reserve`. Without a handler cancel requests are dropped, as
+    /// if they had come too late.
     ///
     /// # Errors
-    /// `InvalidInput` when the settings contradict each other; what the kernel says to new threads.
+    /// `InvalidInput` when the settings contradict each other; the kernel's error if a thread cannot be spawned.
     ///
     /// # Panics
     /// Outside of a tokio runtime.
@@ -176,7 +176,7 @@ impl Relay {
         self.shared.knocks.subscribe()
     }
 
-    /// Has some endpoints served in the gateway itself. Call it before `follow`.
+    /// Registers the handler for endpoints that the gateway serves itself, such as DB proxies. Call it before `follow`.
     pub fn set_terminator(&self, terminator: Arc<dyn Terminator>) {
         *self.shared.terminator() = Some(terminator);
     }
@@ -282,7 +282,7 @@ impl Shared {
         self.lines.lock().expect("no holder of the lock panics")
     }
 
-    /// Brings these endpoints of a region to what its catalog says.
+    /// Reconciles these endpoints' listeners and targets with the region's catalog.
     fn apply(
         self: &Arc<Shared>,
         region: &RegionName,

@@ -1,4 +1,5 @@
-//! The threads that copy: each a single-threaded runtime that owns its connections.
+//! The relay threads, which copy bytes between clients and databases. Each is a single-threaded runtime that owns its
+//! connections.
 
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -6,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::runtime::{Builder, Handle};
 use tokio_util::sync::CancellationToken;
 
-/// A fixed set of copying threads; they end when `stop` is cancelled, and their connections with them.
+/// A fixed pool of relay threads; they end when `stop` is cancelled, and their connections with them.
 pub(crate) struct Lanes {
     handles: Vec<Handle>,
     next: AtomicUsize,

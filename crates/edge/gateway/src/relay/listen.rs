@@ -16,7 +16,7 @@ use crate::relay::follow::Line;
 use crate::relay::ports::bind;
 use crate::relay::stats::add;
 
-/// Pause after the kernel had no descriptor for a connection.
+/// Backoff after `accept` fails, as when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// First pause before a taken port is tried again; doubled each time.
 const BIND_PAUSE: Duration = Duration::from_millis(100);
@@ -72,7 +72,7 @@ async fn take_all(line: &Arc<Line>, listener: &TcpListener) {
 /// Failed bind attempts before the failure is reported.
 const WARN_AFTER_TRIES: u32 = 3;
 
-/// Binds the endpoint's address, waiting for whoever holds it.
+/// Binds the endpoint's address, retrying with backoff while it is in use.
 async fn bind_at_last(line: &Line) -> TcpListener {
     let config = &line.shared.config;
     let pause_max = Duration::from_millis(config.bind_pause_max_ms).max(BIND_PAUSE);

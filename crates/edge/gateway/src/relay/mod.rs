@@ -1,4 +1,4 @@
-//! Database endpoints: one listener each, connections carried to whoever the catalog says serves.
+//! Database endpoints: each has a listener, whose connections are relayed to the server that the catalog names.
 //!
 //! ```text
 //! endpoint records ──► follow ──► Slot (target, epoch) ──cut──► connections of older epochs
@@ -6,13 +6,12 @@
 //! client ──► listener ──► peek ────┴─ connect (waits, bounded) ──► pump ⇄ database
 //! ```
 //!
-//! The following, listening and cancelling run on the runtime that made the `Relay`; the copying runs on
-//! threads of its own (lanes), each a single-threaded runtime, so that no byte waits for another
-//! thread to be woken. Where the kernel can, new connections reach the database without any of this (`direct`).
+//! Catalog watches, listeners and cancel requests run on the runtime that made the `Relay`; bytes are copied on dedicated threads
+//! (lanes), each a single-threaded runtime, so that no byte waits for another thread to be woken. Where the kernel can, new
+//! connections reach the database without any of this (`direct`).
 //!
 //! Invariants
-//! - A connection carries bytes only to a target and at an epoch that its slot holds; when either goes it ends at once,
-//!   whatever it is doing.
+//! - A connection is relayed only while its target and epoch are its endpoint's current ones. Otherwise it is cut at once.
 //! - A port stays bound from its reservation or its record's appearance until the record goes.
 //! - No wait for a target is longer than `RelayConfig::wait_ms`.
 

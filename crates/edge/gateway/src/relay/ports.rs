@@ -10,10 +10,10 @@ use socket2::{Domain, Protocol, Socket, Type};
 
 use crate::relay::config::RelayConfig;
 
-/// Connections that the kernel holds for an endpoint until they are taken.
+/// The length of an endpoint's TCP accept queue.
 const BACKLOG: i32 = 1024;
 
-/// Listeners that wait for their endpoint record, each with the end of its wait.
+/// Listeners on reserved ports whose endpoint records have not appeared yet, each with its expiration time.
 #[derive(Default)]
 pub(crate) struct Reservations {
     held: Mutex<HashMap<EndpointAddress, (TcpListener, Instant)>>,
@@ -52,7 +52,7 @@ impl Reservations {
         None
     }
 
-    /// Gives up the listener that was held for an address, if there is one.
+    /// Takes the listener that was reserved for an address, if there is one.
     pub(crate) fn claim(&self, at: EndpointAddress) -> Option<TcpListener> {
         let mut held = self.held.lock().expect("no holder of the lock panics");
         held.remove(&at).map(|(listener, _)| listener)
@@ -65,7 +65,7 @@ impl Reservations {
             .clear();
     }
 
-    /// Frees the addresses whose time is over.
+    /// Releases the expired address reservations.
     pub(crate) fn expire(&self) {
         let now = Instant::now();
         let mut held = self.held.lock().expect("no holder of the lock panics");

@@ -1,9 +1,8 @@
-//! Whether a PostgreSQL server that takes connections lets anybody in.
+//! Probes whether a listening PostgreSQL server is ready to accept sessions.
 //!
-//! One that recovers listens already, and refuses everybody who comes: poolers that hear it stay away for a while. Its answer to
-//! a client mostly comes encrypted, so the relay asks for itself, by a connection that goes no further than its first message.
-//! That happens where there is a doubt: after a target refused a connection or ended one by itself, and when the last probe is no
-//! longer recent.
+//! A recovering server already listens but refuses all clients, which makes poolers back off. Its refusal is usually encrypted,
+//! so the relay sends a probe of its own: a connection with only a startup message. It probes after a target has refused or
+//! closed a connection, and when the cached result has expired.
 
 use std::collections::HashMap;
 use std::io;
@@ -40,7 +39,7 @@ impl Readiness {
         self.known().remove(&target);
     }
 
-    /// Whether the target lets clients in, asked anew where that is in doubt.
+    /// Whether the target accepts sessions. Probes it unless a recent success is cached.
     pub(crate) async fn holds(&self, target: SocketAddr) -> io::Result<bool> {
         let known = self.known().get(&target).copied();
         if known.is_some_and(|at| at.elapsed() < HOLDS) {

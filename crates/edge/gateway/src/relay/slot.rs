@@ -1,4 +1,4 @@
-//! One endpoint's targets, and the connections that hang on them.
+//! One endpoint's target servers, and the registry of its open connections.
 //!
 //! Invariants
 //! - `members` holds only connections entered under the current epoch and to a current target; a change takes the others out and
@@ -29,7 +29,7 @@ pub(crate) struct Targets {
 }
 
 impl Targets {
-    /// Whether connections to this server stay.
+    /// Whether existing connections to this server stay open: it is a current target, or is draining.
     pub(crate) fn keeps(&self, address: &SocketAddr) -> bool {
         self.addresses.contains(address) || self.draining.contains(address)
     }
@@ -41,7 +41,7 @@ pub(crate) struct Slot {
     members: Mutex<Members>,
     cluster: Mutex<Option<ClusterConfiguration>>,
     pub(crate) readiness: Readiness,
-    /// Which target is next.
+    /// The round-robin counter for choosing a target.
     turn: AtomicUsize,
     /// Cancelled when the endpoint is gone; ends its listener and those who wait.
     pub(crate) gone: CancellationToken,
@@ -88,7 +88,7 @@ impl Slot {
         self.targets.subscribe()
     }
 
-    /// The target whose turn it is; none while there is none.
+    /// The next target in round-robin order; none if there is no target.
     pub(crate) fn pick(&self, targets: &Targets) -> Option<SocketAddr> {
         let turn = self.turn.fetch_add(1, Ordering::Relaxed);
         let at = turn.checked_rem(targets.addresses.len())?;
@@ -176,7 +176,7 @@ impl Members {
 }
 
 impl Membership<'_> {
-    /// The target ended the connection by itself.
+    /// Records that the database closed the connection, so that its readiness is probed again.
     pub(crate) fn target_left(&self) {
         self.slot.readiness.doubt(self.address);
     }

@@ -65,7 +65,7 @@ pub(crate) fn add(counter: &AtomicU64) {
     counter.fetch_add(1, Ordering::Relaxed);
 }
 
-/// One endpoint as the relay has it.
+/// The relay's status report for one endpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EndpointReport {
     /// The region whose catalog names it.

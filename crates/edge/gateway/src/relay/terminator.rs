@@ -1,4 +1,4 @@
-//! Endpoints whose connections end in the gateway itself, as a proxy's do.
+//! Endpoints that the gateway serves itself instead of relaying, such as those of DB proxies.
 
 use std::io;
 use std::net::TcpStream;

@@ -158,7 +158,7 @@ impl World {
     }
 }
 
-/// Connections to a listener that plays PostgreSQL, without those by which the relay asks whether it lets anybody in.
+/// Accepts connections as a mock PostgreSQL server, filtering out the relay's readiness probes.
 fn sessions(database: TcpListener) -> mpsc::UnboundedReceiver<TcpStream> {
     let (tell, told) = mpsc::unbounded_channel();
     tokio::spawn(async move {

@@ -1,4 +1,4 @@
-//! A released copy of a catalog, and the choice among copies and histories (`docs/design/disasters.md`).
+//! Tests of reading a released version's catalog backup, and of choosing the backup to restore (`docs/design/disasters.md`).
 
 use tempfile::TempDir;
 
@@ -9,11 +9,12 @@ use super::*;
 use crate::key::Office;
 use crate::keys_of_copies;
 
-/// Copy 9 of history 42. It has three nodes, a secret, and one former key. Add fixtures, and never change this one.
+/// A catalog backup from a released version: number 9 of history 42. It has three nodes, a secret, and one former key. Add
+/// fixtures, and never change this one.
 pub(crate) const RELEASED: &[u8] = include_bytes!("../../fixtures/catalog-copy-1");
 pub(crate) const NAME: &str = "catalog/us-east-1/0000002a/000000000009";
 
-/// Key 1 decrypts the released copy, and key 2 was its region's key before.
+/// A fixed test key. Key 1 decrypts the catalog backup fixture, and key 2 is that region's previous key.
 pub(crate) fn fake_key(number: u8) -> Key {
     format!("quorate-key-1.{number:064}").parse().unwrap()
 }

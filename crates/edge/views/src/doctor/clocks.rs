@@ -16,7 +16,7 @@ const TIME: &str = "node.time";
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum tolerated clock skew. PITR has a resolution of one second, so more would show.
 const APART_MS_MAX: u64 = 1_000;
-/// Files from other hosts may be this much ahead without harm.
+/// How far in the future a file's modification time may be, since it may come from another host's clock.
 const AHEAD_MAX: Duration = Duration::from_secs(300);
 const REMEDY: &str = "Synchronise the clock, as with `sudo timedatectl set-ntp true`.";
 

@@ -18,7 +18,7 @@ struct Engine {
     name: &'static str,
     /// The package that brings it, if Debian 12 has one, and an image with it.
     sources: (Option<&'static str>, &'static str),
-    /// The versions in the host's own folders.
+    /// The engine's versions that are installed on the host itself, rather than added from images.
     own: Result<Vec<String>, EngineError>,
 }
 
@@ -61,7 +61,7 @@ impl Engine {
     }
 }
 
-/// A finding for each engine, and one for their limits.
+/// Checks that each engine is installed, and whether CPU and memory limits can be enforced.
 pub fn engines(layout: &Layout, config: &Config) -> Vec<Finding> {
     let engine = |title, name, sources, own| Engine {
         title,

@@ -26,7 +26,7 @@ pub async fn examine(layout: &Layout, config: &Config) -> Vec<Finding> {
     ]);
     let regions = layout.regions();
     let is_node_alone = |region: &RegionName| !layout.gateway_identity(region).exists();
-    // The host of a node listens on none of a gateway's ports.
+    // Skip the gateway's port and TLS checks on a host that runs only a node.
     let has_node_alone = !regions.is_empty() && regions.iter().all(is_node_alone);
     if !has_node_alone {
         findings.extend(ports::ports(config, running.as_ref()).await);

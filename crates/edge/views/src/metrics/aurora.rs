@@ -1,6 +1,7 @@
 //! Aurora's part of the metrics page: volumes and their segments.
 //!
-//! Members of clusters are among all members: a reader's lag is `member_lag_milliseconds` with `role="reader"`.
+//! Aurora instances use the same metrics as other database copies: a reader's lag is `member_lag_milliseconds` with
+//! `role="reader"`.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ use crate::status::{ClusterVolume, Health, LogStatus, RegionStatus};
 /// Segments shown at most: those that are furthest behind come first.
 const SEGMENTS_MAX: usize = 1_000;
 
-/// A figure of a volume's log.
+/// Extracts one metric from a volume's log status.
 type Pick = fn(&LogStatus) -> u64;
 
 const LOG_FAMILIES: [(&str, &str, &str, Pick); 8] = [

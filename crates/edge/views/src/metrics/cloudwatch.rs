@@ -27,7 +27,8 @@ const VOLUME_BYTES_MAX: u64 = 128 << 40;
 #[derive(Default)]
 struct Figures(BTreeMap<(Metric, &'static str), Summary>);
 
-/// Records lags and sizes until the future is dropped. Every gateway does, and each sample counts once.
+/// Records replication lags and storage sizes as CloudWatch metrics, until the future is dropped. Every gateway does so, but each
+/// sample counts only once.
 pub async fn record_status(
     owner: ResourceOwner,
     remote: Arc<Remote>,

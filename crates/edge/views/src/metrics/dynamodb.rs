@@ -11,7 +11,7 @@ use crate::status::RegionStatus;
 
 /// Replicas shown at most: those that are furthest behind come first.
 const REPLICAS_MAX: usize = 1_000;
-/// Partitions shown at most: those that are asked for most come first.
+/// Maximum partitions on the metrics page. The busiest come first.
 const PARTITIONS_MAX: usize = 1_000;
 /// Tables shown at most: those whose indexes are furthest behind come first.
 const TABLES_MAX: usize = 1_000;

@@ -1,6 +1,7 @@
-//! Events for a lasting loss of protection, and for its end. Tables have no events, and get metrics for alarms instead.
+//! Emits events when a resource loses redundancy or backups for some time, and when it recovers. Tables have no events, and get
+//! metrics for alarms instead.
 //!
-//! Every gateway polls. An event is written with a record of the loss, so it comes once.
+//! Every gateway polls. The event is committed together with a catalog record of the loss, so it is emitted only once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,8 +34,8 @@ pub(super) struct ProtectionWatch {
     pub(super) catalog: Catalog,
     pub(super) owner: ResourceOwner,
     pub(super) recorder: Recorder,
-    /// The losses of protection that the last poll saw. One seen by a single poll is not reported, since it may be only a
-    /// restart.
+    /// The losses of redundancy or backups that the last poll saw. One seen by a single poll is not reported, since it may be
+    /// only a restart.
     pub(super) seen: BTreeSet<String>,
 }
 

@@ -29,7 +29,7 @@ pub struct Resource {
     pub id: String,
     /// Its status, as its API reports it.
     pub status: String,
-    /// Its copies.
+    /// The status of each of the resource's copies: primaries, standbys and replicas.
     pub members: Vec<ResourceStatus>,
     /// Whether the catalog has a writer in service; none for a resource that has no writer by design.
     is_serving: Option<bool>,

@@ -1,4 +1,4 @@
-//! The rows of caches: one for each member, and one for each node's Sentinels.
+//! The status rows of caches: one for each member, and one for each node's Sentinels.
 
 use quorate_base::NodeId;
 use quorate_control::{Session, Stored};
@@ -68,7 +68,7 @@ fn row(
     };
     let follows = report.filter(|report| report.engine == EngineState::Following);
     let linked = follows.and_then(|report| report.link).is_some_and(|l| l.up);
-    // Without durability, replication is asynchronous, and any linked replica counts.
+    // In a cache without `Durability=sync`, replication is asynchronous, and any connected replica may take over.
     let may_take_over =
         cache.settings.durable().is_none() || shard.in_sync.replicas.contains(&number);
     let lag = follows.and_then(|report| Some(written?.saturating_sub(report.offset)));

@@ -1,4 +1,4 @@
-//! The rows of Aurora's clusters, and of their members.
+//! The status rows of Aurora clusters and their instances.
 
 use std::net::IpAddr;
 
@@ -11,7 +11,7 @@ use quorate_rds::model::KeyLock;
 
 use super::region::{ResourceStatus, word};
 
-/// The state of a serverless member whose engine waits for a connection.
+/// The state of an Aurora Serverless instance that is paused until a client connects.
 pub(crate) const PAUSED: &str = "paused";
 
 /// A DB cluster.
@@ -43,7 +43,7 @@ pub struct ClusterStatus {
     pub detail: Option<String>,
 }
 
-/// A cluster's own row.
+/// The status row of an Aurora cluster as a whole.
 pub(super) fn cluster(stored: &Stored<Cluster>) -> ClusterStatus {
     let cluster = &stored.record;
     ClusterStatus {

@@ -1,4 +1,4 @@
-//! The rows of Multi-AZ DB clusters, which are kept as instances.
+//! The status rows of Multi-AZ DB clusters, which the catalog stores as instance records.
 
 use quorate_control::Stored;
 use quorate_rds::model::{Instance, MemberState, Role, cluster_named};

@@ -1,4 +1,4 @@
-//! Each resource as a whole: what it is, and whether it takes writes. Its members are the rows that name it.
+//! A status summary of each resource: its kind, and whether it accepts writes. Its members have separate status rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +37,7 @@ pub struct Outline {
     without_effect: BTreeSet<String>,
 }
 
-/// The settings without effect of the resources that have any.
+/// For each resource that has any, the settings that are stored but have no effect.
 pub(super) fn without_effect(outlines: &[Outline]) -> BTreeMap<String, BTreeSet<String>> {
     let mut all: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for outline in outlines

@@ -45,7 +45,7 @@ pub struct RegionStatus {
     pub volumes: Vec<ClusterVolume>,
     /// The Sentinels that fail caches over, where there are any.
     pub sentinels: Vec<SentinelStatus>,
-    /// DynamoDB's tables with their partitions; empty where nobody was asked about them.
+    /// DynamoDB's tables with their partitions; empty if the nodes were not queried.
     pub tables: Vec<TableSurvey>,
 }
 
@@ -100,7 +100,7 @@ pub struct ResourceStatus {
     pub status: String,
     /// As in `primary`, `standby` or `reader`.
     pub role: &'static str,
-    /// None until the member has a place.
+    /// The node that hosts the member; none until it is placed.
     pub node: Option<NodeId>,
     /// Its zone.
     pub zone: Option<ZoneName>,

@@ -1,7 +1,7 @@
 //! The volumes of clusters: their log positions, and each segment's health.
 //!
-//! The catalog says which segments there should be; what is known of them comes from the sessions of their nodes, and is
-//! as old as those: a segment may be further by now, and one of a lost node is shown without figures.
+//! The catalog lists the segments that should exist. Their figures come from their nodes' session reports, and may be stale. A
+//! lost node's segment is shown without figures.
 
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ pub struct LogStatus {
     pub vcl: Lsn,
     /// The volume durable LSN.
     pub vdl: Lsn,
-    /// The last record, acknowledged or not.
+    /// The LSN of the last log record, acknowledged or not.
     pub last: Lsn,
     /// Bytes that records carried since the volume was opened, each counted once.
     pub payload_bytes: u64,
@@ -73,7 +73,7 @@ pub struct LogRate {
 pub struct GroupStatus {
     /// Its number in the volume.
     pub group: GroupIndex,
-    /// Grows with each change of its copies.
+    /// The protection group's membership epoch, which grows whenever its set of segments changes.
     pub membership: MembershipEpoch,
     /// The segment that is being replaced, and the one that comes in its place.
     pub replacement: Option<Replacement>,
@@ -109,7 +109,7 @@ pub struct SegmentStatus {
     pub behind: Option<u64>,
     /// Its state.
     pub health: Health,
-    /// How far it is filled, while it is repaired.
+    /// The progress of the segment's repair, while one is running.
     pub repair: Option<Progress>,
 }
 
@@ -123,7 +123,7 @@ pub enum Health {
     Filling,
     /// Fetches from its peers the data that it lost.
     Repairing,
-    /// Its node is lost, or does not have it.
+    /// The segment's node is down, or does not have the segment.
     Away,
 }
 
@@ -205,7 +205,7 @@ pub async fn region_volumes(remote: &Arc<Remote>) -> anyhow::Result<Vec<ClusterV
     Ok(of_clusters(&clusters, &volumes, &sessions))
 }
 
-/// The volumes of these clusters, as far as they are placed.
+/// The status of these clusters' volumes. Volumes that are not yet placed on nodes are skipped.
 pub(super) fn of_clusters(
     clusters: &[Stored<Cluster>],
     volumes: &[Stored<Volume>],

@@ -114,7 +114,7 @@ impl Host {
         // A message that is unfinished at the timeout is answered as refused. It may still take effect later.
         let _ = tokio::time::timeout(ANSWER_TIMEOUT, all).await;
         let from = self.hub.pulse;
-        // A host whose storage failed meanwhile answers nothing, not even what it had done before.
+        // If storage failed meanwhile, fail the whole batch of messages, even those that were already handled.
         self.poison.check().map_err(|e| e.to_string())?;
         Ok(BundleAnswer { from, answers })
     }
@@ -287,7 +287,7 @@ impl Cell {
     /// Asks the leader to step aside, and returns whether this replica can win. With missing entries it cannot, and its campaign
     /// would keep others from being elected.
     async fn can_succeed(&self, leader: Option<Voter>) -> bool {
-        /// Longest wait for the leader's answer.
+        /// Timeout for the leader's response to a request to step aside.
         const ASIDE: Duration = Duration::from_millis(100);
         let Some(leader) = leader else {
             let poll = self.poll.lock().expect("no holder panics");

@@ -1,8 +1,8 @@
 //! Adapts a group's state machine to openraft.
 //!
 //! Invariants
-//! - The machine's mark says which entries its state holds: applying goes on from there, each entry once.
-//! - A "snapshot" is built by flushing the machine; its bytes are written only when a replica needs them.
+//! - The state machine stores its applied position (its mark). Applying resumes from there, so each entry is applied once.
+//! - A "snapshot" is built by flushing the state machine; its bytes are written only when a replica needs them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -68,7 +68,7 @@ impl Mark {
 /// Decodes the group's voters from the applied-position marker that its state machine stored.
 ///
 /// # Errors
-/// When the bytes are no mark.
+/// When the bytes are not a valid applied-position marker.
 pub fn voters_at(mark: &[u8]) -> io::Result<Vec<Voter>> {
     let mark = Mark::from_bytes(mark).map_err(io::Error::other)?;
     let membership = mark.membership.membership();
@@ -117,7 +117,7 @@ impl FlushPace {
     }
 }
 
-/// One group's machine at this replica.
+/// The openraft adapter for one replica's state machine.
 pub(crate) struct Applied {
     pub(crate) group: GroupId,
     pub(crate) kept: KeptSnapshots,
@@ -140,7 +140,7 @@ fn failed(verb: ErrorVerb, e: &(dyn std::error::Error + 'static)) -> StorageErro
 }
 
 impl Applied {
-    /// An error of the machine stops the host.
+    /// Stops the whole Raft host after a state machine error, and converts the error for openraft.
     fn machine_failed(&self, e: &io::Error) -> StorageError {
         self.poison.set(&format!("a group's machine failed: {e}"));
         failed(ErrorVerb::Write, e)

@@ -4,7 +4,7 @@ use std::io;
 
 use crate::host::clock::is_simulated;
 
-/// Does the work on a thread that may wait; in a simulation, which has one thread and waits for nothing, in place.
+/// Runs blocking work on a blocking thread, or inline in the single-threaded simulation.
 pub(crate) async fn run<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {

@@ -1,4 +1,4 @@
-//! One group's replica on a host: its Raft, log and machine, and what is known of its leader.
+//! One group's replica on a host: its Raft instance, log and state machine, and what is known of its leader.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -56,7 +56,7 @@ struct Yielding {
     until: BootTime,
 }
 
-/// One group's replica.
+/// This host's replica of one Raft group.
 pub(crate) struct Cell {
     pub(crate) id: GroupId,
     pub(crate) hub: Arc<Hub>,
@@ -77,7 +77,7 @@ pub(crate) struct Cell {
     pub(crate) proposer: Mutex<Option<AbortHandle>>,
     /// A snapshot is being loaded: openraft answers nothing meanwhile.
     pub(crate) loading: AtomicBool,
-    /// Changes of the voters that are under way: no lease meanwhile.
+    /// The number of membership changes in progress. The leader takes no read lease during one.
     pub(crate) changes: AtomicUsize,
     kept: Arc<AtomicUsize>,
     yielding: Mutex<Option<Yielding>>,
@@ -183,7 +183,7 @@ impl Cell {
         }
     }
 
-    /// How far the replicas have got.
+    /// The replication progress of the group's replicas.
     pub(crate) fn progress(&self) -> Progress {
         let metrics = self.raft.data_metrics();
         let metrics = metrics.borrow();
@@ -211,7 +211,7 @@ impl Cell {
         server.state == ServerState::Leader && membership.get_node(&peer).is_some()
     }
 
-    /// Whether this replica leads in this leadership.
+    /// Whether this replica is still the leader, in the term of `leader`.
     pub(crate) fn leads_as(&self, leader: LeaderId) -> bool {
         let server = self.server.borrow();
         server.state == ServerState::Leader && server.vote.leader_id == leader
@@ -232,12 +232,12 @@ impl Cell {
         *self.yielding() = None;
     }
 
-    /// Whether commands wait to be written: they go as soon as those before them are committed.
+    /// Whether proposals are queued for the log. They are appended once the previous ones are committed.
     pub(crate) fn more_waits(&self) -> bool {
         self.proposals.capacity() < self.proposals.max_capacity()
     }
 
-    /// Has openraft send each follower a message, which goes as a notice of what is committed.
+    /// Triggers an openraft heartbeat, which tells each follower the commit index.
     pub(crate) async fn tell_followers(&self) {
         // This fails only if the replica has stopped.
         let _ = self.raft.trigger().heartbeat().await;
@@ -253,13 +253,13 @@ impl Cell {
         tokio::spawn(async move { cell.tell_followers().await });
     }
 
-    /// Keeps the log from being cut until what it returns is dropped.
+    /// Prevents log truncation until the returned guard is dropped.
     pub(crate) fn keep_log(&self) -> KeptLog {
         self.kept.fetch_add(1, Ordering::AcqRel);
         KeptLog(self.kept.clone())
     }
 
-    /// Flushes the machine and cuts the log, if it is time to.
+    /// Flushes the state machine and truncates the log, if a flush is due.
     pub(crate) async fn flush_if_due(&self) {
         if self.kept.load(Ordering::Acquire) == 0 && self.pace.take() {
             // This fails only if the replica has stopped.

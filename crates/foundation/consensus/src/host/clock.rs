@@ -1,4 +1,4 @@
-//! Time for promises and leases: it goes on while the machine is suspended.
+//! The clock for leader leases. It keeps running while the machine is suspended.
 
 use std::cell::Cell;
 use std::ops::{Add, Sub};
@@ -35,8 +35,7 @@ impl BootTime {
     }
 }
 
-/// From here on the boot clock of this thread is the clock of the tokio runtime that it is in, counted from that
-/// instant; and what would block a thread of its own is done in place.
+/// Makes this thread's boot clock follow its Tokio runtime's clock, counted from `from`. Blocking work then runs inline.
 pub fn simulate_clock(from: Instant) {
     SIMULATED_FROM.set(Some(from));
 }

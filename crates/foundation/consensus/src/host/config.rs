@@ -15,7 +15,7 @@ pub(crate) const PROMISE: Duration = Duration::from_millis(500);
 pub(crate) const LEASE: Duration = Duration::from_millis(400);
 /// A read renews the leader's lease early when less than this remains.
 pub(crate) const LEASE_RENEWED_BELOW: Duration = Duration::from_millis(150);
-/// Longest wait for one voter's confirmation.
+/// Timeout for one voter to confirm the leader's leadership.
 pub(crate) const CONFIRM_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// Longest wait for a peer's answer to appended entries.
@@ -23,8 +23,8 @@ pub(crate) const APPEND_TIMEOUT_MS: u64 = 3_000;
 /// Longest wait for a vote, which has to reach two disks. Openraft also refuses votes for one millisecond more than
 /// this after each append, so it is well below the silence after which voters ask.
 pub(crate) const VOTE_TIMEOUT_MS: u64 = 500;
-/// Longest time that a peer works on one message of a bundle: it must not hold up the others. A slower message is retried, and
-/// has finished by then.
+/// Longest time that a peer works on one message of a batch: it must not hold up the others. A slower message is retried, and has
+/// finished by then.
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Backoff after the first attempt to form a group whose other voters are not up yet. It grows linearly, because each attempt
@@ -34,16 +34,16 @@ pub(crate) const FORM_RETRY_MS: std::ops::Range<u64> = 25..45;
 pub(crate) const FORM_TRIES_MAX: u32 = 16;
 /// The quick election attempts after a leader is known to be dead. Their first backoff is four times that of a new group.
 pub(crate) const SUCCEED_TRIES: u32 = FORM_TRIES_MAX - 3;
-/// Stagger of elections after a leader's host came back without its leadership.
+/// The range of the random election delay after the leader's process has restarted or exited.
 pub(crate) const REELECT_MS: std::ops::Range<u64> = 20..320;
 /// Multiplier of the election timeout for a replica whose log is known to be behind another's.
 pub(crate) const OUTRANKED_FACTOR: u32 = 3;
 /// How often the host polls for groups that need an election.
 pub(crate) const POLL_EVERY: Duration = Duration::from_millis(50);
 
-/// Proposals that wait in one group; more are refused as unavailable.
+/// Maximum queued proposals in one Raft group; more are refused as unavailable.
 pub(crate) const PROPOSALS_WAITING_MAX: usize = 8_192;
-/// Commands in one log entry.
+/// Maximum commands in one log entry.
 pub(crate) const COMMANDS_PER_ENTRY_MAX: usize = 512;
 /// Bytes of commands in one log entry; a larger command has an entry to itself.
 pub(crate) const ENTRY_BYTES_MAX: usize = 1 << 20;
@@ -51,7 +51,7 @@ pub(crate) const ENTRY_BYTES_MAX: usize = 1 << 20;
 /// the batches, and was measured to cost a fifth of a core's throughput.
 pub(crate) const ENTRIES_IN_FLIGHT_MAX: usize = 1;
 
-/// Entries in one message to a follower.
+/// Maximum entries in one message to a follower.
 pub(crate) const APPEND_ENTRIES_MAX: u64 = 256;
 /// Bytes of entries in one message to a follower, but one entry at least.
 pub(crate) const APPEND_BYTES_MAX: usize = 4 << 20;
@@ -60,46 +60,46 @@ pub(crate) const CACHED_ENTRIES_MAX: usize = 256;
 /// Bytes of newest entries that one group keeps in memory.
 pub(crate) const CACHED_BYTES_MAX: usize = 2 << 20;
 
-/// Bundles of messages to one peer in flight at a time.
+/// Maximum batches of Raft messages in flight to one peer.
 pub(crate) const BUNDLES_IN_FLIGHT_MAX: usize = 2;
-/// Messages in one bundle.
+/// Maximum Raft messages in one batched RPC.
 pub(crate) const BUNDLE_MESSAGES_MAX: usize = 256;
-/// Messages to one peer that wait; more are dropped, as by a network.
+/// Maximum queued messages for one peer. Further ones are dropped, as a network might.
 pub(crate) const MESSAGES_WAITING_MAX: usize = 16_384;
 /// How long a commit notice is delayed when more writes are queued, since the next append carries the commit index anyway.
 pub(crate) const NOTICE_DELAY: Duration = Duration::from_millis(15);
 /// A group whose appends are closer together than this is busy.
 pub(crate) const BUSY_WITHIN: Duration = Duration::from_millis(5);
-/// How long the notice of a busy group waits for the next entries, when none are queued yet.
+/// How long a busy group delays sending its commit index when no writes are queued, in case the next append carries it.
 pub(crate) const BUSY_NOTICE_DELAY: Duration = Duration::from_millis(4);
 /// Delay between a busy group's appends to a follower that the last commit did not need, so that its batches grow.
 pub(crate) const SPARE_FOLLOWER_PAUSE: Duration = Duration::from_millis(8);
 /// Backoff before a lost commit notice is resent.
 pub(crate) const NOTICE_AGAIN_AFTER: Duration = Duration::from_millis(400);
 
-/// Bytes of one piece of a snapshot.
+/// The size of one chunk of a snapshot transfer.
 pub(crate) const SNAPSHOT_PIECE_BYTES: usize = 1 << 20;
-/// Longest wait for a peer to take one piece.
+/// Timeout for sending one snapshot chunk to a peer.
 pub(crate) const SNAPSHOT_PIECE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longest wait for a peer to load a snapshot.
 pub(crate) const SNAPSHOT_LOAD_TIMEOUT: Duration = Duration::from_secs(300);
 /// Snapshots that a host sends at a time; others wait.
 pub(crate) const SNAPSHOTS_SENT_MAX: usize = 2;
-/// A transfer that brought nothing for this long was given up by its sender.
+/// An incoming snapshot transfer that is idle for this long counts as abandoned.
 pub(crate) const SNAPSHOT_IDLE_MAX: Duration = Duration::from_secs(60);
 
-/// Timing and bounds of a host.
+/// Timeouts and limits of a node's multi-Raft host.
 #[derive(Debug, Clone)]
 pub struct HostConfig {
     /// Encrypts the log and incoming snapshots.
     pub cipher: Cipher,
     /// Interval between heartbeats (pulses) to each peer.
     pub pulse_ms: u64,
-    /// Shortest silence of a leader's host after which a voter asks for votes.
+    /// The minimum election timeout: how long the leader's host must be silent.
     pub silence_ms_min: u64,
-    /// Longest silence; each voter of each group draws its own between the two.
+    /// The maximum election timeout. Each replica picks a random one between the minimum and this.
     pub silence_ms_max: u64,
-    /// Entries of a group after which its machine is flushed, so that the log below can go.
+    /// The number of log entries after which a group's state machine is flushed, so that its log can be truncated.
     pub flush_every_entries: u64,
     /// Bytes of a group's entries after which its state machine is flushed.
     pub flush_every_bytes: u64,

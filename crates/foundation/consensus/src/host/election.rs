@@ -14,10 +14,10 @@ pub(crate) enum Seen {
     Nobody { since: BootTime },
     /// The leader has not been a voter since this instant, so it will step down.
     Leaving { since: BootTime },
-    /// Another leads.
+    /// Another replica is the leader.
     Leader {
         leader: VoterId,
-        /// When its host was last heard.
+        /// When the leader's host was last heard from.
         heard: BootTime,
         /// When the leader's process was seen to restart or exit, either of which ends its leadership.
         gone: Option<BootTime>,
@@ -27,7 +27,7 @@ pub(crate) enum Seen {
 /// A replica's election timeouts, randomized so that not all campaign at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Patience {
-    /// Silence of the leader's host, or time without a leader.
+    /// The normal election timeout: how long the leader's host may be silent, or the group leaderless.
     pub(crate) silence: Duration,
     /// The election timeout after the leader's process has restarted or exited.
     pub(crate) restart: Duration,

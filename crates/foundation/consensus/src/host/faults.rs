@@ -21,7 +21,7 @@ impl Faults {
         self.cut.lock().expect("no holder panics").insert(peer);
     }
 
-    /// Mends all links.
+    /// Restores all network links that were cut.
     pub fn mend(&self) {
         self.cut.lock().expect("no holder panics").clear();
     }

@@ -1,10 +1,10 @@
 //! A replica's current leader, its promise not to vote for another, and its read lease as leader. Pure: the time is an argument.
 //!
 //! Invariants
-//! - While a promise holds, this replica gives its vote to no other leader, itself included.
-//! - A promise is made only to the leader of the highest vote that is saved or about to be.
-//! - A lease ends before the promises that a quorum made for it, as long as two clocks differ in rate by less than
-//!   10 %: it is 400 ms from before the question, a promise is 500 ms from after it, and 400 × 1.1 < 500 × 0.9.
+//! - While its lease promise to a leader holds, this replica votes for no other candidate, including itself.
+//! - A lease promise (not to vote for others) is made only to the leader of the highest vote that is saved or about to be.
+//! - A leader's lease ends before its followers' promises not to vote, as long as two clocks differ in rate by less than 10 %: it
+//!   is 400 ms from before the request, a promise is 500 ms from after it, and 400 × 1.1 < 500 × 0.9.
 
 use std::time::Duration;
 
@@ -12,13 +12,13 @@ use crate::host::clock::BootTime;
 use crate::host::config::{LEASE, PROMISE};
 use crate::host::types::{LeaderId, Vote};
 
-/// A group's promises and lease at one replica.
+/// One replica's lease state: its promise as a follower not to vote, and its read lease as a leader.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Guard {
     following: Option<LeaderId>,
     promised_until: BootTime,
     lease: Option<(LeaderId, BootTime)>,
-    /// Raised when a lease is given up before its time, so that permits drawn from it are void.
+    /// Incremented when the read lease is dropped early, to invalidate the read permits issued under it.
     epoch: u64,
 }
 
@@ -43,7 +43,7 @@ impl Guard {
         true
     }
 
-    /// How long a vote for `candidate` has to wait for a promise to run out.
+    /// How long a vote for `candidate` must wait until this replica's lease promise to its leader expires.
     pub(crate) fn vote_waits(&self, candidate: LeaderId, now: BootTime) -> Duration {
         if self.following == Some(candidate) {
             return Duration::ZERO;
@@ -86,13 +86,13 @@ impl Guard {
         }
     }
 
-    /// Ends the lease and voids all permits.
+    /// Drops the leader's read lease, and invalidates all read permits.
     pub(crate) fn drop_lease(&mut self) {
         self.lease = None;
         self.epoch += 1;
     }
 
-    /// Whether a permit of this leadership and epoch is not void.
+    /// Whether a read permit that was issued under this leader id and lease epoch has not been revoked.
     pub(crate) fn holds(&self, leader: LeaderId, epoch: u64) -> bool {
         self.following == Some(leader) && self.epoch == epoch
     }

@@ -1,4 +1,4 @@
-//! One group, for the service that owns its meaning.
+//! The handle through which a service uses one hosted Raft group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -39,12 +39,12 @@ pub struct HostedGroup {
     pub(crate) cell: Arc<Cell>,
 }
 
-/// A command on its way into the log.
+/// A handle to the pending result of a submitted Raft command.
 #[must_use]
 pub struct Submitted(oneshot::Receiver<Result<Vec<u8>, GroupError>>);
 
 impl Submitted {
-    /// Waits for the machine's answer, however long it takes.
+    /// Waits for the state machine's response, without a timeout.
     ///
     /// # Errors
     /// As `HostedGroup::propose`.
@@ -77,7 +77,7 @@ impl HostedGroup {
         self.cell.id
     }
 
-    /// Has the command agreed on and applied; returns the machine's answer.
+    /// Replicates and applies a command, and returns the state machine's response.
     ///
     /// # Errors
     /// After `NotLeader` the command was surely not accepted. After `Unavailable` it may or may not be applied, or be
@@ -111,8 +111,8 @@ impl HostedGroup {
         Ok(Submitted(waiting))
     }
 
-    /// A permit for a linearizable read: everything acknowledged before the call is applied in the machine here. The read then
-    /// counts if the permit is still valid afterwards.
+    /// A permit for a linearizable read: everything acknowledged before the call is applied to the local state machine. The read
+    /// then counts if the permit is still valid afterwards.
     ///
     /// # Errors
     /// `NotLeader` when another leads, `Unavailable` when no quorum confirms this leader in time.
@@ -151,7 +151,7 @@ impl HostedGroup {
         receiver
     }
 
-    /// Whether this replica holds a lease: no two of a group ever do at a time.
+    /// Whether this replica holds the leader's read lease. At most one replica of a group does at a time.
     #[doc(hidden)]
     #[must_use]
     pub fn holds_lease(&self) -> bool {
@@ -182,7 +182,7 @@ impl HostedGroup {
         let _ = applied.wait_for(beyond).await;
     }
 
-    /// How far the replicas have got.
+    /// The replication progress of the group's replicas.
     #[must_use]
     pub fn progress(&self) -> Progress {
         self.cell.progress()
@@ -207,15 +207,15 @@ impl HostedGroup {
         one_set && membership.nodes().count() == voters.len()
     }
 
-    /// Whether anything is applied here: a replica that joined has nothing until it is sent the others' state.
+    /// Whether this replica has applied anything. A newly joined replica has not, until it receives a snapshot.
     #[must_use]
     pub fn has_state(&self) -> bool {
         self.cell.applied.borrow().is_some()
     }
 
-    /// Makes these the group's voters: adds who is missing as a learner, waits until it has caught up, then leaves out
-    /// who is not named. Only on the leader; a node that joins has the group started without origin, and is sent the
-    /// machine's state. When the leader is not named it stops leading in the end and one of the others takes over.
+    /// Changes the group's voters to this set: adds new ones as learners, waits for them to catch up, then removes the others.
+    /// Call it on the leader. A joining node starts the group without an origin, and receives a snapshot. A leader that is not in
+    /// the set hands over at the end.
     ///
     /// # Errors
     /// `NotLeader` when another leads. After `Unavailable` the change may be made in part; it can be asked for again.
@@ -266,7 +266,7 @@ impl HostedGroup {
         Ok(())
     }
 
-    /// Waits until those of the replicas that are no voters yet have nearly all of the log.
+    /// Waits until the learners among `wanted` have nearly all of the log.
     async fn catch_up(&self, wanted: &BTreeSet<VoterId>) -> Result<(), GroupError> {
         loop {
             self.cell.leading()?;
@@ -318,8 +318,8 @@ impl HostedGroup {
         }
     }
 
-    /// Has this replica try to become the leader: the one that leads gives way first. Writes and reads pause for as
-    /// long as promises to it last.
+    /// Tries to transfer leadership to this replica. Writes and reads pause until the followers' lease promises to the old leader
+    /// expire.
     ///
     /// # Errors
     /// `Unavailable` when it does not lead after `timeout`.

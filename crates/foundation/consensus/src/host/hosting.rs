@@ -1,4 +1,4 @@
-//! A node's host of groups: opens, starts, watches and ends them.
+//! A node's multi-Raft host, which starts, monitors and stops its replicas of Raft groups.
 
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
@@ -44,13 +44,13 @@ pub(crate) const CAUGHT_UP_WITHIN: u64 = 64;
 pub struct Traffic {
     /// Host-level heartbeats, which belong to no group.
     pub pulses: u64,
-    /// Calls that carried groups' messages.
+    /// RPCs that each carried a batch of Raft messages.
     pub bundles: u64,
-    /// Groups' messages.
+    /// Individual Raft messages, of all groups.
     pub messages: u64,
 }
 
-/// All groups of one node, on one log.
+/// All Raft groups of one node, which share one log.
 pub struct Host {
     pub(crate) hub: Arc<Hub>,
     pub(crate) registry: Arc<Registry>,
@@ -118,7 +118,7 @@ impl Host {
     /// As `open`, in a thread with a simulated clock: the log is on `disk`, calls go through `network`.
     ///
     /// # Errors
-    /// `Unavailable` when the folder, for snapshots on their way, cannot be used.
+    /// `Unavailable` when the folder for snapshot transfers cannot be used.
     #[doc(hidden)]
     pub async fn open_simulated(
         own: Voter,
@@ -185,11 +185,11 @@ impl Host {
         host
     }
 
-    /// Opens this node's replica of a group, or first forms it. All voters of a group that is being made call it with
-    /// the same origin; a node that joins a running group calls it without one.
+    /// Opens this node's replica of a group, or first forms it. All voters of a group that is being made call it with the same
+    /// origin (its initial voters); a node that joins a running group calls it without one.
     ///
     /// # Errors
-    /// `Unavailable` when the group runs here already, or its log or machine cannot be read.
+    /// `Unavailable` when the group runs here already, or its log or state machine cannot be read.
     pub fn start_group(
         self: &Arc<Self>,
         id: GroupId,
@@ -200,9 +200,9 @@ impl Host {
         Box::pin(self.start(id, machine, origin, None))
     }
 
-    /// As `start_group`, for a group whose machine was made with a state, the same at all of these voters: as by a split
-    /// of another group. Its log begins behind that state, so a replica that was not made with it gets a snapshot and
-    /// never the entries alone. A replica that has no such state is started by `start_group` without origin.
+    /// As `start_group`, for a group whose voters all start with the same initial state, as after a partition split. Its log
+    /// begins after that state, so any other replica needs a snapshot. Start such a replica with `start_group`, without an
+    /// origin.
     ///
     /// # Errors
     /// As `start_group`.
@@ -346,7 +346,7 @@ impl Host {
         self.registry.get(id).map(|cell| HostedGroup { cell })
     }
 
-    /// The groups that the log has votes or marks of, whether they run here or not. Blocks.
+    /// The groups that have a vote or other metadata in the shared log, whether they run here or not. Blocks.
     ///
     /// # Errors
     /// `Unavailable` when the log cannot be read.
@@ -369,7 +369,7 @@ impl Host {
         self.incoming.forget(id);
     }
 
-    /// Ends this node's replica of a group and deletes its log. Its machine is the caller's.
+    /// Stops this node's replica of a group, and deletes its log. The caller must delete the state machine.
     ///
     /// # Errors
     /// `Unavailable` when the log cannot be written.
@@ -400,7 +400,7 @@ impl Host {
         }
     }
 
-    /// Ends all replicas, and the log once it is written.
+    /// Stops all replicas, then closes the shared log after its queued writes.
     pub async fn shutdown(&self) {
         self.closed.store(true, Ordering::SeqCst);
         self.tasks.lock().await.shutdown().await;

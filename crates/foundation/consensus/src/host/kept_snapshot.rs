@@ -1,13 +1,13 @@
-//! Snapshots that are being loaded into machines, kept on disk until that is done.
+//! Keeps received snapshots on disk until they are installed in their state machines.
 //!
 //! ```text
 //! file received ─► kept: bytes synced, then its mark ─► loaded by the machine ─► the log begins behind it ─► gone
 //! ```
 //!
-//! Loading takes a machine's old state away before the new one is whole. The group counts on what this replica has
-//! acknowledged, so it may not begin again with nothing: after a crash anywhere on the way it loads the same bytes again.
+//! Installing a snapshot destroys the old state before the new one is complete. The group relies on what this replica has
+//! acknowledged, so it must not restart empty. After a crash it installs the same snapshot again.
 //!
-//! Invariant: a mark's file is there only while the bytes that it belongs to are, whole and synced.
+//! Invariant: a snapshot's marker file exists only while its data file is complete and synced.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -24,7 +24,7 @@ const BYTES: &str = "snapshot";
 const MARK: &str = "mark";
 const UNFINISHED: &str = "unfinished";
 
-/// The kept snapshots of a host. Cheap to clone.
+/// A host's on-disk store of snapshots whose install has not finished. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(crate) struct KeptSnapshots {
     folder: PathBuf,
@@ -80,7 +80,7 @@ impl KeptSnapshots {
     /// Installs the group's stored snapshot in the state machine, unless that is already done. Blocks.
     ///
     /// # Errors
-    /// When the bytes are damaged or the machine fails. The stored snapshot stays.
+    /// When the bytes are damaged or the state machine fails. The stored snapshot stays.
     pub(crate) fn load(&self, group: GroupId, machine: &dyn DurableMachine) -> io::Result<()> {
         let Some(bytes) = self.mark(group)? else {
             return Ok(());

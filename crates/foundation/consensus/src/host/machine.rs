@@ -14,7 +14,7 @@ pub struct Command<'a> {
 /// One partition's store; knows nothing of Raft. Total and deterministic: the same commands give the same state and
 /// answers everywhere. An error stops the host: it means that the store cannot be trusted.
 pub trait DurableMachine: Send + Sync + 'static {
-    /// Opaque bytes last given by `apply` or `read_snapshot` together with what they covered; None when empty.
+    /// The stored applied position: the opaque bytes last passed to `apply` or `read_snapshot`. None if the store is empty.
     ///
     /// # Errors
     /// When the store cannot be read.
@@ -24,8 +24,8 @@ pub trait DurableMachine: Send + Sync + 'static {
     /// during that.
     fn is_whole(&self) -> bool;
 
-    /// Applies commands in order, atomically together with `mark`; one answer per command. Not synced. Called with no
-    /// command when only the mark moves. Runs on an async thread: it must not wait long.
+    /// Applies commands in order, atomically together with `mark`, the applied position; one answer per command. Not synced.
+    /// Called with no command when only the mark moves. Runs on an async thread: it must not wait long.
     ///
     /// # Errors
     /// When the store cannot be written.
@@ -37,13 +37,13 @@ pub trait DurableMachine: Send + Sync + 'static {
     /// When the sync failed.
     fn flush(&self) -> io::Result<()>;
 
-    /// Streams a consistent snapshot of the state and returns the mark it stands for. Must not block `apply`.
+    /// Streams a consistent snapshot of the state and returns its applied position (mark). Must not block `apply`.
     ///
     /// # Errors
     /// When the store cannot be read, or `out` written.
     fn write_snapshot(&self, out: &mut dyn io::Write) -> io::Result<Vec<u8>>;
 
-    /// Replaces the state by a snapshot, durably, `mark` included.
+    /// Durably replaces the state with a snapshot, and the applied position with `mark`.
     ///
     /// # Errors
     /// When the snapshot is damaged, or the store cannot be written.

@@ -20,21 +20,21 @@ pub(crate) struct Pulse {
     pub(crate) incarnation: u64,
 }
 
-/// Messages of many groups to one peer.
+/// A batch of Raft messages from many groups to one peer.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Bundle {
     pub(crate) from: Pulse,
     pub(crate) asks: Vec<(GroupId, Ask)>,
 }
 
-/// The answers to a bundle, in its order.
+/// The responses to a batch of Raft messages, in the same order.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct BundleAnswer {
     pub(crate) from: Pulse,
     pub(crate) answers: Vec<Answer>,
 }
 
-/// One message of a group.
+/// A request from one replica of a Raft group to another.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Ask {
     /// Store and commit entries.
@@ -43,9 +43,9 @@ pub(crate) enum Ask {
     Vote(VoteRequest),
     /// Promise this leader to vote for nobody else for a while.
     Confirm(LeaderId),
-    /// Stop leading: this voter is about to ask for votes.
+    /// Asks the leader to step aside, because this voter is about to campaign.
     Yield(Voter),
-    /// Ask for votes, once the leader has stopped leading.
+    /// Asks the recipient to start an election, once the leader has stepped aside.
     Campaign,
 }
 
@@ -56,11 +56,11 @@ pub(crate) enum Answer {
     Refused(String),
     Append(AppendResponse),
     Vote(VoteResponse),
-    /// The promise is made, or the order is taken.
+    /// Success: the lease promise was made, or the leadership transfer request was accepted.
     Done,
 }
 
-/// A piece of a snapshot.
+/// One chunk of a snapshot transfer.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Piece {
     pub(crate) from: VoterId,
@@ -70,7 +70,7 @@ pub(crate) struct Piece {
     pub(crate) bytes: Bytes,
 }
 
-/// A request to install a snapshot whose pieces have all been sent.
+/// A request to install a snapshot whose chunks have all been sent.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Install {
     pub(crate) from: VoterId,

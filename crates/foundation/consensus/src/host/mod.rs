@@ -1,7 +1,7 @@
 //! Many Raft groups on one log: what a node needs to hold replicas of many partitions.
 //!
-//! Owns the log that all groups share, the pulse between hosts, elections, read leases and the transfer of snapshots.
-//! Must not know what a command means, nor which groups there should be.
+//! Owns the log that all groups share, heartbeats between hosts, elections, read leases and the transfer of snapshots. Must not
+//! know what a command means, nor which groups there should be.
 //!
 //! ```text
 //!  propose ─► entry ─► shared log ─► followers ─► commit ─► machine ─► answer
@@ -10,11 +10,12 @@
 //!
 //! Invariants
 //! - A vote or an append is answered after it is on disk, and nothing is after a sync failed.
-//! - A machine applies each entry once, in order: its mark says where to go on after a start.
-//! - The log is cut only where the machine has flushed.
+//! - A state machine applies each entry once, in order. After a restart it resumes from its stored applied position.
+//! - The log is truncated only up to the state machine's last flush.
 //! - A replica that started does not lead before it was elected again.
-//! - While a promise holds, no vote is given to another (`guard`); a lease ends before the promises it stands on.
-//! - Without writes a group sends nothing: that a leader is alive is told by its host's pulse.
+//! - A follower that has granted a lease votes for no other candidate until that promise expires (`guard`). The leader's lease
+//!   expires first.
+//! - An idle group sends no messages: the heartbeats of its leader's host show that the leader is alive.
 
 mod answer;
 mod applied;

@@ -144,8 +144,8 @@ impl RaftNetwork<Types> for Peer {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<VoterId>, StreamingError<Types, Fatal<VoterId>>> {
-        // openraft's snapshot here only says that the machine is flushed. The bytes are written here, from the machine as it is,
-        // which is no older.
+        // openraft's snapshot here only says that the state machine is flushed. The real snapshot is taken here, from the current
+        // state, which is no older.
         let sent = tokio::select! {
             sent = self.snapshots.send(self.group, &self.post.peer, vote) => sent,
             closed = cancel => return Err(closed.into()),

@@ -16,8 +16,8 @@ use crate::host::post::Heard;
 use crate::host::types::{LeaderId, Vote};
 use crate::types::VoterId;
 
-/// How long a replica trusts a leader that it only remembers from its log. A leader greets a restarted host at once; one that
-/// restarted at the same time does not lead any more, and cannot be elected again if its disk went back in time.
+/// How long a replica trusts a leader that it only remembers from its log. A leader sends a restarted host a heartbeat at once;
+/// one that restarted at the same time does not lead any more, and cannot be elected again if its disk went back in time.
 const GREETING_WAIT: Duration = Duration::from_secs(4);
 
 /// The replica's role according to openraft's metrics, cached until they change.
@@ -29,7 +29,7 @@ enum Role {
     Unformed,
     /// A voter without a leader.
     Alone,
-    /// A voter that follows; whether its leader is a voter.
+    /// A follower. Holds its leader's id, and whether that leader is still a voter.
     Follows(VoterId, bool),
 }
 
@@ -49,14 +49,14 @@ pub(crate) struct LeaderWatch {
     server: watch::Receiver<ServerMetrics>,
     role: Role,
     vote: Vote,
-    /// When the role or the vote became what it is.
+    /// When the replica's role or vote last changed.
     since: BootTime,
     /// The leader, and the incarnation of its host from which it was heard.
     followed: Option<(LeaderId, u64)>,
     /// The vote that this replica started with, until its leader has been heard.
     remembered: Option<Vote>,
     asked: BootTime,
-    /// Another voter was seen to have more of the log since this replica last asked.
+    /// Whether another voter was found to have a longer log since this replica last campaigned.
     outranked: bool,
     patience: Patience,
     silence_ms: std::ops::Range<u64>,

@@ -1,7 +1,7 @@
-//! The RPC client for one peer: bundles of messages from all groups, and when the peer was last heard.
+//! The RPC client for one peer: batches of Raft messages from all groups, and when the peer was last heard.
 //!
-//! A few bundles are on their way at a time; what comes meanwhile goes into the next ones. That a group committed
-//! something is told at once, unless entries of the group are about to go and tell it.
+//! Only a few batches are in flight at a time; later messages wait for the next batch. A new commit index is sent at once, unless
+//! an upcoming append will carry it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -26,7 +26,7 @@ use crate::host::types::{AppendRequest, AppendResponse, GroupId};
 use crate::host::way::Way;
 use crate::types::{ON_ITS_WAY, Voter, VoterId};
 
-/// Longest wait for the answer to a pulse.
+/// Timeout of a host heartbeat.
 const PULSE_TIMEOUT: Duration = Duration::from_millis(1_000);
 
 /// Counts of a host's outgoing traffic since its start.
@@ -424,7 +424,7 @@ impl Post {
         }
     }
 
-    /// Sends one pulse, unless the last one is still on its way.
+    /// Sends the peer a host heartbeat, unless the previous one is still in flight.
     pub(crate) fn pulse(self: &Arc<Self>) {
         let Some(hub) = self.hub.upgrade() else {
             return;
@@ -465,7 +465,7 @@ fn take_bundle(queue: &mut Queue) -> Vec<Outgoing> {
     if taken.is_empty() && !queue.sends_notices {
         return taken;
     }
-    // Delayed notices need not wait any longer when a bundle is sent anyway.
+    // Piggyback delayed commit notices on a batch that is being sent anyway.
     while taken.len() < BUNDLE_MESSAGES_MAX
         && let Some((group, append)) = queue.notices.pop_first()
     {

@@ -1,7 +1,7 @@
 //! Batches a group's waiting proposals into one log entry.
 //!
-//! Openraft writes a leader's entries one by one, each with its own sync. While one is on its way the commands that
-//! come wait, and go together: the more there are, the fewer syncs each one costs.
+//! Openraft writes a leader's entries one by one, each with its own sync. Commands that arrive while an entry is in flight are
+//! batched into the next: the more there are, the fewer syncs each one costs.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -20,7 +20,7 @@ use crate::host::types::{Payload, Types};
 type Written = <OneshotResponder<Types> as Responder<Types>>::Receiver;
 type Waiting = oneshot::Sender<Result<Vec<u8>, GroupError>>;
 
-/// A command, and who waits for its answer.
+/// A proposed command, and the channel for its response.
 pub(crate) struct Proposal {
     pub(crate) command: Vec<u8>,
     pub(crate) answer: Waiting,

@@ -1,9 +1,8 @@
 //! Linearizable reads: a lease that a quorum confirms, and the read index where a lease cannot be had.
 //!
-//! A permit is given when this replica leads, has applied an entry of its own term, and either holds a lease or has
-//! just been confirmed by a quorum that was asked after the call. Whatever was acknowledged before the call is then
-//! applied here: by this leader, because it acknowledges what it has applied; by earlier ones, because it lies below
-//! the entry of this term.
+//! A read permit is given when this replica leads, has applied an entry of its own term, and either holds a lease or has just
+//! been confirmed by a quorum that was asked after the call. Whatever was acknowledged before the call is then applied here: by
+//! this leader, because it acknowledges what it has applied; by earlier ones, because it lies below the entry of this term.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,7 +19,7 @@ use crate::host::messages::{Answer, Ask};
 use crate::host::types::{LeaderId, StoredMembership};
 use crate::types::VoterId;
 
-/// Pause after a round that no quorum answered.
+/// Backoff after a leadership confirmation that reached no quorum.
 const ROUND_PAUSE: Duration = Duration::from_millis(25);
 
 /// A permit to read a leader's state machine. The result counts only if the permit is still valid afterwards.
@@ -52,7 +51,7 @@ fn is_quorum(membership: &StoredMembership, granted: &BTreeSet<VoterId>) -> bool
 }
 
 impl Cell {
-    /// Waits for a permit; the caller bounds the wait.
+    /// Waits for a permit for a linearizable read. The caller applies the timeout.
     pub(crate) async fn read_permit(self: &Arc<Self>) -> Result<ReadPermit, GroupError> {
         loop {
             let leader = self.leading()?;
@@ -99,7 +98,7 @@ impl Cell {
         }
     }
 
-    /// Waits until an entry of this leadership is applied here; false when it ended first.
+    /// Waits until an entry of this leader's term is applied locally. False if it loses leadership first.
     async fn reach_own_term(&self, leader: LeaderId) -> bool {
         let reached = |last: &Option<_>| {
             last.is_some_and(|last: crate::host::types::LogId| last.leader_id == leader)

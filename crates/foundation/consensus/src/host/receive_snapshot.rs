@@ -1,7 +1,7 @@
-//! Snapshots on their way in, piece by piece, one for each group at a time.
+//! Receives snapshots in chunks, one transfer at a time for each Raft group.
 //!
-//! Invariant: a file is there only while its transfer is: a later one, silence, the group's end or a start of the
-//! host removes it.
+//! Invariant: a snapshot's temporary file exists only during its transfer. A newer transfer, an idle timeout, stopping the group
+//! or a host restart deletes it.
 
 use std::collections::HashMap;
 use std::fs::File;
@@ -28,7 +28,7 @@ struct Transfer {
     touched: BootTime,
 }
 
-/// The transfers of a host. Cheap to clone.
+/// A host's incoming snapshot transfers. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Incoming {
     folder: PathBuf,
@@ -50,7 +50,7 @@ impl Incoming {
         })
     }
 
-    /// Takes a piece. The first one of a transfer ends the group's earlier one.
+    /// Stores a snapshot chunk. The first chunk of a transfer aborts the group's previous transfer.
     pub(crate) async fn take(&self, piece: Piece) -> Result<(), String> {
         let incoming = self.clone();
         let taken = blocking::run(move || incoming.take_now(&piece)).await;
@@ -70,7 +70,7 @@ impl Incoming {
         Ok(())
     }
 
-    /// Removes a snapshot transfer from the table while a piece is written, so that an error drops the transfer and its file.
+    /// Removes a snapshot transfer from the table while a chunk is written, so that an error drops the transfer and its file.
     fn taken_out(&self, piece: &Piece) -> io::Result<Transfer> {
         let earlier = self.lock().remove(&piece.group);
         if piece.offset > 0 {
@@ -90,7 +90,7 @@ impl Incoming {
         })
     }
 
-    /// The whole snapshot of a transfer.
+    /// Completes a transfer, and returns the received snapshot.
     pub(crate) fn finish(
         &self,
         group: GroupId,
@@ -106,12 +106,12 @@ impl Incoming {
         }
     }
 
-    /// Ends the group's transfer.
+    /// Aborts the group's incoming snapshot transfer.
     pub(crate) fn forget(&self, group: GroupId) {
         self.lock().remove(&group);
     }
 
-    /// Ends transfers that their senders gave up.
+    /// Aborts snapshot transfers that have been idle for too long.
     pub(crate) fn sweep(&self, now: BootTime) {
         self.lock()
             .retain(|_, transfer| now.since(transfer.touched) < SNAPSHOT_IDLE_MAX);

@@ -37,7 +37,7 @@ impl SnapshotSender {
         }
     }
 
-    /// Has `peer` load the group's state; returns the peer's vote then.
+    /// Sends `peer` a snapshot of the group to install, and returns the peer's Raft vote afterwards.
     pub(crate) async fn send(
         &self,
         group: GroupId,

@@ -1,4 +1,4 @@
-//! A snapshot on its way in: a file that is gone when nobody needs it any more.
+//! The temporary file of an incoming snapshot, which is deleted when dropped.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, Write};
@@ -19,8 +19,8 @@ pub(crate) fn read_snapshot(path: &Path, cipher: &Cipher) -> io::Result<Box<dyn 
     Ok(Box::new(DecryptingReader::new(from, cipher.clone())))
 }
 
-/// A snapshot's bytes. Openraft also handles snapshots that stand for "the machine is flushed up to here": they have
-/// no file.
+/// A snapshot's bytes. Openraft also handles snapshots that stand for "the state machine is flushed up to here": they have no
+/// file.
 #[derive(Debug, Default)]
 pub(crate) struct SnapshotFile {
     path: Option<PathBuf>,
@@ -52,7 +52,7 @@ impl SnapshotFile {
         }
     }
 
-    /// Gives the file another name, under which it stays.
+    /// Renames the snapshot file, so that it is no longer deleted when dropped.
     pub(crate) fn move_to(mut self, path: &Path) -> io::Result<()> {
         let from = self.path.take();
         let from = from.ok_or_else(|| io::Error::other("the snapshot has no bytes"))?;

@@ -44,8 +44,8 @@ pub(crate) type AppendResponse = openraft::raft::AppendEntriesResponse<VoterId>;
 pub(crate) type VoteRequest = openraft::raft::VoteRequest<VoterId>;
 pub(crate) type VoteResponse = openraft::raft::VoteResponse<VoterId>;
 
-/// The commands of one entry: each its length (4 bytes, little-endian) and its bytes. Cheap to clone, because
-/// every entry goes to the disk, to each follower and to the machine.
+/// The commands of one entry: each its length (4 bytes, little-endian) and its bytes. Cheap to clone, because every entry goes to
+/// the disk, to each follower and to the state machine.
 #[derive(Clone, Default)]
 pub(crate) struct Payload {
     bytes: Bytes,

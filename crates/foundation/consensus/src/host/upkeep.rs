@@ -24,10 +24,10 @@ const COOL_AFTER: Duration = Duration::from_secs(5);
 /// Interval of the cleanup of idle groups' caches, former peers and abandoned transfers.
 const SWEEP_EVERY: Duration = Duration::from_secs(5);
 
-/// While all is well, a host skips one poll for every so many groups.
+/// While all peers are healthy, a host polls for lost leaders less often: it skips one poll for each this many groups.
 const GROUPS_PER_SKIP: usize = 16;
 const SKIPS_MAX: usize = 20;
-/// A peer counts as healthy if it was heard within this time, and has not restarted within the time below.
+/// A peer counts as healthy only if it was heard from within this time.
 const HEARD_WITHIN: Duration = Duration::from_millis(500);
 const RUNS_FOR: Duration = Duration::from_secs(5);
 
@@ -124,7 +124,7 @@ pub(super) async fn sweep(hub: Arc<Hub>, incoming: Incoming) {
     }
 }
 
-/// Flushes the machines whose log has grown.
+/// Flushes the state machines whose logs have grown past the flush threshold.
 pub(super) async fn flush(registry: Arc<Registry>, wakeup: Arc<Notify>) {
     loop {
         wakeup.notified().await;
@@ -135,7 +135,7 @@ pub(super) async fn flush(registry: Arc<Registry>, wakeup: Arc<Notify>) {
 }
 
 impl Cell {
-    /// Asks for votes, unless this replica promised not to.
+    /// Starts an election, unless this replica's lease promise to its leader still holds.
     pub(crate) async fn campaign(&self) {
         let another = LeaderId::new(u64::MAX, self.own());
         if !self
@@ -150,7 +150,7 @@ impl Cell {
         let _ = self.raft.trigger().elect().await;
     }
 
-    /// Writes the first membership, which every voter knows alike, and asks for votes.
+    /// Bootstraps the group: writes the initial membership, which is the same on every voter, and starts an election.
     pub(super) async fn form(&self) -> Result<(), GroupError> {
         let Some(origin) = &self.origin else {
             return Ok(());

@@ -10,12 +10,12 @@ use serde::de::DeserializeOwned;
 
 use crate::types::Voter;
 
-/// An answer on its way through a simulated network.
+/// The future of an RPC response in a simulated network.
 pub type Carried = Pin<Box<dyn Future<Output = Result<Vec<u8>, CallError>> + Send>>;
 
 /// A simulated network. Its requests are handled by `Host::receive` on the other side.
 pub trait Network: Send + Sync {
-    /// Takes a question to `to`; the answer may come late or never.
+    /// Delivers a request to `to`. The response may come late or never.
     fn carry(&self, to: &Voter, method: &'static str, question: Vec<u8>) -> Carried;
 }
 

@@ -16,11 +16,11 @@ use crate::log::LogStore;
 use crate::memory::record::{Birth, Memory, Recognition, Standing, Verdict, decide_standing};
 use crate::types::{Raft, StorageError, Voter, VoterId};
 
-/// Pause before the others are asked again.
+/// Backoff before an admission request to the other voters is retried.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Timeout for another voter's response.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a change of membership may take: a voter that is taken in gets the whole state first.
+/// Timeout of a membership change, which includes sending an added voter the whole state.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Rounds of waiting after which the other voters' answers are logged.
 const WARN_AFTER_ROUNDS: u32 = 50;
@@ -29,7 +29,7 @@ const RECOGNIZE: &str = "raft.recognize";
 const REMOVE: &str = "raft.remove";
 const ADMIT: &str = "raft.admit";
 
-/// The voter that asks, and its log.
+/// An admission request: the requesting voter, and the random id of its log.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Question {
     voter: Voter,
@@ -57,7 +57,7 @@ pub(crate) struct Admission {
 }
 
 impl Admission {
-    /// Reads the voter's record, or makes its first one.
+    /// Reads or creates the voter's record of its log's id and its standing in the group.
     pub(crate) fn open(
         store: LogStore,
         caller: Arc<Caller>,
@@ -86,7 +86,7 @@ impl Admission {
         *self.takes_part.borrow()
     }
 
-    /// Whether this voter forms the group with the others.
+    /// Whether this voter is one of those that bootstrap the Raft group.
     pub(crate) fn founds(&self) -> bool {
         matches!(self.memory().standing, Standing::Founder(_))
     }
@@ -145,7 +145,7 @@ impl Admission {
         Ok(())
     }
 
-    /// Has the group take this voter in, after it was removed. Returns once it votes.
+    /// Asks the Raft group to re-add this voter after its removal. Returns once it is a voter again.
     pub(crate) async fn come_back(
         &self,
         own: &Voter,

@@ -3,9 +3,10 @@
 //! Each log has a **birth**, a random number that is made with its folder: a voter that lost its log has another one after.
 //!
 //! Invariants
-//! - A voter takes part only after all others said that they know of no other birth of it, or after the group removed it.
-//! - The births that a voter heard are on disk before it takes part. Whoever took part with a voter therefore recognizes
-//!   a later birth of that voter as another one.
+//! - A voter takes part only after all others said that they know of no other log id (birth) for it, or after the group removed
+//!   it.
+//! - A voter persists the other voters' log ids (births) before it takes part. So it can tell when one of them returns with a
+//!   different log.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +18,7 @@ use crate::types::VoterId;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Birth(pub(crate) u64);
 
-/// Where a voter stands in its group.
+/// A voter's admission state in its Raft group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Standing {
     /// The voter's log is empty, and it does not know yet whether it had an earlier one.
@@ -42,7 +43,7 @@ pub(crate) struct Memory {
 pub(crate) enum Recognition {
     /// No other log of the asking voter is known. Holds the replying voter's own log id.
     NoOther(Birth),
-    /// The group has had another log of that voter.
+    /// The group knows the requesting voter under another log id, so that voter has lost its log.
     Another,
 }
 
@@ -157,7 +158,7 @@ mod tests {
         assert!(!Memory::first(ONE, true).takes_part());
     }
 
-    /// Three voters that ask each other, in any order, and lose their disks now and then.
+    /// A model of three voters that run the admission protocol in any order, and sometimes lose their disks.
     struct World {
         random: StdRng,
         voters: BTreeMap<VoterId, Memory>,

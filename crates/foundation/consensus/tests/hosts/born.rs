@@ -7,7 +7,7 @@ use quorate_consensus::{DurableMachine, GroupId, HostConfig, Origin, Voter, vote
 
 use crate::world::{Map, Trio, World};
 
-/// Voters 0 and 1 have the state and no entry; 2 has nothing.
+/// Starts a group in which voters 0 and 1 have the initial state but no log entries. Voter 2 has nothing.
 async fn two_born(world: &World) -> Trio {
     let mut trio = Trio {
         id: GroupId(7),
@@ -43,7 +43,7 @@ async fn a_replica_without_the_state_gets_it_and_not_the_entries_alone() {
     trio.until_applied(2, "early", "1").await;
     assert_eq!(trio.machines[2].get("born").as_deref(), Some("1"));
     assert!(trio.machines[2].snapshots_read.load(Ordering::SeqCst) > 0);
-    // It counts as a voter from then on.
+    // The replica that joined late counts as a voter from then on.
     trio.write("late=1").await;
     trio.until_applied(2, "late", "1").await;
     world.stop().await;

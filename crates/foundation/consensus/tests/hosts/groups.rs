@@ -205,7 +205,7 @@ async fn a_leader_that_is_cut_off_grants_no_reads() {
         (1..3).find(|at| trio.group(*at).leadership().own)
     })
     .await;
-    // The first one has heard nothing of it: it still takes itself for the leader.
+    // The old leader has not learned of the election, and still considers itself the leader.
     assert!(trio.group(0).leadership().own);
     assert!(!permit.still_valid(), "a lease ended before another led");
     trio.group(another)
@@ -313,7 +313,7 @@ async fn a_replica_that_lacks_entries_lets_another_lead_until_it_has_them() {
     world.stop().await;
 }
 
-/// The leader of a deleted table calls a successor, which is being removed as well.
+/// The leader of a deleted table hands over to a successor, which is being removed as well.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stopped_replica_gives_up_its_campaign() {
     let world = World::start(3, HostConfig::default()).await;
@@ -351,7 +351,7 @@ async fn a_refused_notice_is_repeated_only_after_a_pause() {
     trio.crash(&mut world, 2).await;
     let before = world.host(0).traffic().bundles;
     let began = std::time::Instant::now();
-    // The leader greets a host that has not started its replica.
+    // The leader sends a heartbeat to a host that has not started its replica.
     world.start_host(2).await;
     until("the notice is repeated", || {
         world.host(0).traffic().bundles > before + 10

@@ -12,7 +12,7 @@ fn files(folder: &std::path::Path) -> usize {
     std::fs::read_dir(folder).unwrap().count()
 }
 
-/// A log that is cut soon.
+/// A configuration that truncates the log after only a few entries.
 fn short_log() -> HostConfig {
     HostConfig {
         flush_every_entries: 10,
@@ -87,14 +87,14 @@ async fn a_lost_node_is_replaced_by_another() {
         trio.machines[3].state().values,
         trio.machines[0].state().values
     );
-    // The newcomer votes: with it two are enough.
+    // The added replica is a voter, so a quorum survives this crash.
     trio.crash(&mut world, 2).await;
     trio.write("alone=1").await;
     trio.until_applied(3, "alone", "1").await;
     world.stop().await;
 }
 
-/// Has the leader make these the voters, again until it is done.
+/// Has the leader change the membership to these voters, retrying until it succeeds.
 async fn change(trio: &Trio, world: &World, voters: &[usize]) {
     eventually("the voters are changed", || async {
         let leader = trio.leader().await;
@@ -128,7 +128,7 @@ async fn a_change_that_cannot_end_gives_way_to_another() {
     trio.leader().await;
     trio.write("k=1").await;
     trio.crash(&mut world, 2).await;
-    // Its node is up, and its replica never starts.
+    // The new voter's node is up, but its replica never starts.
     let never = trio
         .group(0)
         .change_voters(world.voters([0, 1, 3]), Duration::from_millis(500));
@@ -165,7 +165,7 @@ async fn a_wiped_host_is_refilled_after_its_replica_has_left() {
         trio.machines[2].state().values,
         trio.machines[0].state().values
     );
-    // It votes and acknowledges again.
+    // The rebuilt replica votes and acknowledges entries again.
     trio.crash(&mut world, 0).await;
     trio.write("alone=1").await;
     trio.until_applied(2, "alone", "1").await;
@@ -300,7 +300,7 @@ async fn a_removed_group_leaves_no_log() {
         );
         removed.await.unwrap();
     }
-    // The same number is another group then, with its log from the start.
+    // Reusing a removed group's id creates a new group, with a fresh log.
     let again = Trio::start(&world, 1, 2).await;
     assert_eq!(again.leader().await, 2);
     again.write("other=1").await;
@@ -322,11 +322,11 @@ async fn a_failed_sync_stops_the_host_and_acknowledges_nothing() {
     assert!(failed.is_err(), "{failed:?}");
     let why = tokio::time::timeout(crate::world::DEADLINE, world.host(0).stopped()).await;
     assert!(why.unwrap().contains("sync"));
-    // Its other groups end with it, and reads too.
+    // The failed host's other groups stop too, for both writes and reads.
     assert!(other.group(0).propose(b"k=2".to_vec(), CALL).await.is_err());
     assert!(other.group(0).read_permit(CALL).await.is_err());
     assert!(!permit.still_valid());
-    // The others go on without it.
+    // The other replicas elect a leader without the failed host.
     eventually("another leads", || async {
         let group = trio.group(1).propose(b"k=3".to_vec(), CALL).await;
         let third = trio.group(2).propose(b"k=3".to_vec(), CALL).await;
@@ -437,7 +437,7 @@ async fn all_groups_of_a_killed_host_find_leaders() {
     world.stop().await;
 }
 
-/// A permit's time is what keeps reads right, so a vote within it would show here as a second leader.
+/// Reads are safe only if nobody is elected while a read permit is valid. A vote in that time would show here as a second leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nobody_is_elected_while_a_lease_holds() {
     let world = World::start(3, HostConfig::default()).await;

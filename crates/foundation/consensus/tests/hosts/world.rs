@@ -1,6 +1,6 @@
-//! Hosts in one process, over the real transport, and a machine that forgets what was not flushed.
+//! Hosts in one process, over the real transport, and a state machine that loses unflushed writes in a crash.
 
-// The tests and the example `figures` each use a part of it.
+// The tests and the example `figures` each use only a part of this module.
 #![allow(dead_code)]
 
 use std::collections::BTreeMap;
@@ -61,7 +61,7 @@ impl Map {
         state.values.insert(key.to_owned(), value.to_owned());
     }
 
-    /// Its state and mark, as another machine loads them.
+    /// A snapshot of the state, and its applied position, for another state machine to install.
     pub(crate) fn snapshot(&self) -> (Vec<u8>, Vec<u8>) {
         let mut bytes = Vec::new();
         let mark = self.write_snapshot(&mut bytes).unwrap();
@@ -270,7 +270,7 @@ impl World {
         std::fs::remove_dir_all(self.host_folder(at)).unwrap();
     }
 
-    /// Ends a host without flushing its machines.
+    /// Kills a host without flushing its state machines.
     pub(crate) async fn kill(&mut self, at: usize) {
         let running = self.running[at].take().unwrap();
         let host = running.host;
@@ -308,7 +308,7 @@ impl World {
     }
 }
 
-/// Waits until something is there.
+/// Polls until the closure yields a value, and returns it.
 pub(crate) async fn eventually<T, F: Future<Output = Option<T>>>(
     what: &str,
     mut poll: impl FnMut() -> F,
@@ -395,7 +395,7 @@ impl Trio {
         eventually("a leader", || async { self.leader_now() }).await
     }
 
-    /// Writes at whoever leads, again while nobody does. Commands are idempotent.
+    /// Writes through the current leader, retrying while there is none. Commands are idempotent.
     pub(crate) async fn write(&self, command: &str) -> usize {
         let what = format!("{command} in {}", self.id);
         eventually(&what, || async {
@@ -417,7 +417,7 @@ impl Trio {
         .await;
     }
 
-    /// Reads at whoever leads.
+    /// Reads a key from the current leader.
     pub(crate) async fn read(&self, key: &str) -> Option<String> {
         eventually("a read", || async {
             for (at, group) in self.groups.iter().enumerate() {

@@ -15,7 +15,8 @@ pub struct Keyspace {
 }
 
 impl Keyspace {
-    /// The keyspace below, for flushes, compactions and ingestion. Its values are those of [`Keyspace::encrypt`].
+    /// The underlying fjall keyspace, for flushes, compactions and ingestion. Its values are ciphertexts from
+    /// [`Keyspace::encrypt`].
     #[must_use]
     pub fn raw(&self) -> &fjall::Keyspace {
         &self.raw

@@ -40,7 +40,8 @@ impl OldValues {
             .collect()
     }
 
-    /// Encrypts the old values, and removes the files that held them. Blocks, and sleeps half of the time.
+    /// Encrypts an older release's plaintext values, and removes the files that held them. Blocks, and sleeps half of the time to
+    /// limit its load.
     pub fn encrypt(&self) -> fjall::Result<()> {
         let Inner {
             db,

@@ -3,7 +3,8 @@
 //!
 //! Invariants
 //! - Every value is written encrypted, with its key as associated data.
-//! - A value that does not decrypt is one of an older release until [`OldValues::encrypt`] has ended. Afterwards it is damage.
+//! - A value that does not decrypt counts as an older release's plaintext until [`OldValues::encrypt`] has finished. Afterwards
+//!   it counts as corruption.
 
 #![expect(
     clippy::missing_errors_doc,

@@ -13,7 +13,7 @@ use super::duplex::Outbox;
 use super::frame::{self, Frame, Kind};
 use super::server::{Handling, Requester, Router};
 
-/// Calls of one connection that are under way at a time.
+/// Maximum in-flight calls on one connection.
 const CALLS_MAX: usize = 4_096;
 
 /// The state that a connection's calls share.
@@ -66,7 +66,7 @@ impl Answering {
         &self.calls.outbox
     }
 
-    /// Takes a frame of the caller.
+    /// Handles one frame from the RPC client.
     pub(super) fn receive(&self, frame: Frame) -> io::Result<()> {
         match frame.kind {
             Kind::Ask => self.begin(frame),

@@ -72,7 +72,7 @@ pub struct Caller {
 }
 
 impl Caller {
-    /// A caller with this identity.
+    /// Creates an RPC client that authenticates with this identity.
     ///
     /// # Errors
     /// When the identity's certificates cannot be used.
@@ -87,7 +87,7 @@ impl Caller {
         })
     }
 
-    /// The same caller with connections of its own, so that its calls do not queue behind this one's.
+    /// Clones this RPC client with its own connections, so that its calls do not queue behind this one's.
     #[must_use]
     pub fn separate(&self) -> Caller {
         Caller {
@@ -108,7 +108,7 @@ impl Caller {
         }
     }
 
-    /// While muted, all calls of this caller and of its separate ones fail. Peers then treat the node as silent.
+    /// While muted, all calls of this RPC client and of its `separate` clones fail. Peers then treat the node as silent.
     pub fn set_muted(&self, is_muted: bool) {
         self.is_muted.store(is_muted, Ordering::Relaxed);
     }
@@ -125,8 +125,8 @@ impl Caller {
         &self.directory
     }
 
-    /// Asks `node` and waits for its answer, `timeout` at most. The node is called at `address`, unless the directory knows
-    /// that it has moved. A call that is dropped is ended there, too.
+    /// Sends an RPC to `node`, and waits up to `timeout` for the response. It uses `address`, unless the directory knows that the
+    /// node has moved. Dropping the future cancels the call at the server.
     ///
     /// # Errors
     /// See `CallError`: only after `Unreachable` and `Refused` is it known that nothing was done.
@@ -224,10 +224,10 @@ impl Caller {
         Box::pin(self.open_link(node, address))
     }
 
-    /// Opens a [`Lane`] to `node`.
+    /// Opens a dedicated, blocking low-latency connection (a [`Lane`]) to `node`.
     ///
     /// # Errors
-    /// When the node cannot be reached, or runs a release without lanes.
+    /// When the node cannot be reached, or runs a release without dedicated low-latency connections.
     pub async fn open_lane(&self, node: &NodeId, address: SocketAddr) -> std::io::Result<Lane> {
         let directory = self.directory.clone();
         let is_muted = self.is_muted.clone();

@@ -102,7 +102,7 @@ pub(super) fn prepare(stream: TcpStream) -> io::Result<BufReader<TcpStream>> {
     Ok(BufReader::with_capacity(READ_BYTES, stream))
 }
 
-/// Sends the outbox and hands over what arrives, until the connection ends or `on_frame` fails.
+/// Writes queued frames and passes incoming ones to `on_frame`, until the connection ends or `on_frame` fails.
 pub(super) async fn run(
     reader: impl AsyncRead + Unpin,
     writer: impl AsyncWrite + Unpin,

@@ -1,7 +1,8 @@
 //! Lanes: blocking connections for calls whose latency counts.
 //!
-//! An ordinary call passes through the runtimes of both processes. On a lane the calling thread writes and reads the socket itself,
-//! and the other side has a thread for this connection alone. Frames, methods and certificates are the same.
+//! An ordinary call passes through the runtimes of both processes. On a dedicated connection (lane) the calling thread writes and
+//! reads the socket itself, and the other side has a thread for this connection alone. Frames, methods and certificates are the
+//! same.
 
 use std::io::{self, Cursor, Read, Write};
 use std::net::Shutdown;
@@ -54,7 +55,7 @@ impl Lane {
     /// Sends a request. A late answer to an earlier one will be skipped.
     ///
     /// # Errors
-    /// When the lane is broken. The request may have arrived.
+    /// When the connection is broken. The request may have arrived.
     pub fn ask(&mut self, method: &'static str, question: &impl Serialize) -> io::Result<()> {
         if !(self.is_allowed)() {
             return Err(io::Error::other(
@@ -71,7 +72,7 @@ impl Lane {
     /// The answer to the last request, or `None` if it has not come by `deadline`.
     ///
     /// # Errors
-    /// When the lane is broken, or the other side refuses.
+    /// When the connection is broken, or the server rejects the request.
     pub fn answer<A: DeserializeOwned>(&mut self, deadline: Instant) -> io::Result<Option<A>> {
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
@@ -95,7 +96,7 @@ impl Lane {
     }
 }
 
-/// Answers a lane's calls on a new thread. Dropping the future ends the thread.
+/// Answers the calls of a dedicated low-latency connection (lane) on a new thread. Dropping the future ends the thread.
 pub(super) async fn serve(
     mut connection: Connection,
     router: Weak<Router>,

@@ -40,7 +40,7 @@ pub(super) struct Link {
     next_call: AtomicU64,
 }
 
-/// A link whose connection ends when this is dropped.
+/// An owning handle to an RPC connection, which closes it when dropped.
 pub(super) struct Connected {
     pub(super) link: Arc<Link>,
     driver: AbortHandle,
@@ -134,7 +134,7 @@ impl Drop for Ending {
     }
 }
 
-/// A call that is waited for.
+/// A guard for a pending RPC. Dropping it cancels the call.
 struct Asking<'a> {
     link: &'a Link,
     call: u64,

@@ -22,13 +22,14 @@ use tokio::time::{Instant, timeout};
 use super::link::{Connected, Link};
 use super::server::Requester;
 
-/// The RPC method that returns the Unix socket and its token.
+/// The RPC method that gives a caller on the same host a Unix socket's name, and a one-time token for connecting to it.
 pub(super) const METHOD: &str = "region/near";
-/// The RPC method that returns the Unix socket and token for a lane.
+/// The RPC method that gives a caller on the same host a Unix socket and a one-time token, for a dedicated low-latency connection
+/// (lane).
 pub(super) const LANE_METHOD: &str = "region/near-lane";
-/// Bytes that a pipe holds in each direction.
+/// The buffer size, in each direction, of the in-memory pipe for RPCs within one process.
 const PIPE_BYTES: usize = 256 << 10;
-/// How long each side waits for the other's token.
+/// Timeout for exchanging the one-time tokens that authenticate a local connection.
 const WORD_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum outstanding one-time tokens.
 const WORDS_MAX: usize = 1_024;
@@ -127,7 +128,7 @@ impl Door {
         Ok(self.listener.accept().await?.0)
     }
 
-    /// The pipes of callers within this process.
+    /// Registers this listener for callers in the same process, and returns the queue of their in-memory connections.
     pub(super) fn pipes(&self) -> mpsc::UnboundedReceiver<DuplexStream> {
         let (sender, pipes) = mpsc::unbounded_channel();
         let mut doors = OWN_DOORS.lock().expect("no holder panics");

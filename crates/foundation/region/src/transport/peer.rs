@@ -1,4 +1,4 @@
-//! A node that is called: its connection, made by one caller for all.
+//! The cached RPC connection to one node. Concurrent callers share one attempt to connect.
 
 use std::sync::{Arc, RwLock};
 

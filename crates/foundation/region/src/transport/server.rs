@@ -33,7 +33,7 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The error for every request from a process with a revoked certificate.
 pub(super) const NOT_COUNTED: &str = "this process's certificate does not count any more: another host has taken its place, or its token was revoked";
 
-/// The caller of an RPC: a process of the region or a neighbour, proven by its certificate.
+/// The caller of an RPC: a process of the region or a linked region, proven by its certificate.
 #[derive(Clone)]
 pub struct Requester {
     certificate: Arc<CertificateDer<'static>>,
@@ -67,7 +67,8 @@ impl Requester {
         }
     }
 
-    /// Whether the call came on a [`super::Lane`]. Its handler then has a thread to itself, and may block.
+    /// Whether the call came on a dedicated low-latency connection (a [`super::Lane`]). Its handler then has a thread to itself,
+    /// and may block.
     #[must_use]
     pub fn is_on_lane(&self) -> bool {
         self.is_on_lane

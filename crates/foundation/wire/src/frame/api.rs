@@ -126,7 +126,7 @@ impl<A: Api> Service for A {
         match Parsed::read(call) {
             Ok(parsed) => self.route(&parsed),
             Err(Refusal::NotOffered(_)) => Side::There,
-            // Keep a malformed call here, so that its client gets our parse error.
+            // Do not forward a malformed call, so that its client gets our parse error.
             Err(_) => Side::Here,
         }
     }

@@ -64,7 +64,7 @@ impl Given {
         })
     }
 
-    /// Whether a parameter without a field is set to something other than clients' "unset" value.
+    /// Whether a parameter that the typed input has no field for is set to something other than clients' "unset" value.
     pub(super) fn asks_for(&self, name: &str) -> bool {
         let unasked = [json!(null), json!(false), json!(0), json!([]), json!({})];
         self.signature.has(name)
@@ -168,7 +168,7 @@ impl Member<String> {
         self.non_empty().ok_or(Refusal::Missing(self.name))
     }
 
-    /// As a filter of a list: whether it is absent or has this value.
+    /// Whether this filter parameter matches `value`. An absent or empty filter matches everything.
     pub fn admits(&self, value: &str) -> bool {
         self.non_empty().is_none_or(|asked| asked == value)
     }

@@ -1,4 +1,5 @@
-//! The frame of the small services: typed requests, dispatch, paging, tags and errors (`docs/design/service-frame.md`).
+//! The shared framework of the smaller AWS services: typed requests, dispatch, paging, tags and errors
+//! (`docs/design/service-frame.md`).
 //!
 //! Must not know any resource.
 

@@ -13,7 +13,7 @@ pub type Reply = Result<Value, Refusal>;
 /// A refusal, with a sentence for the caller.
 #[derive(Debug, thiserror::Error)]
 pub enum Refusal {
-    /// The body is not of the protocol.
+    /// The request body cannot be parsed in the service's protocol.
     #[error("The request cannot be read: {0}.")]
     Unreadable(String),
     /// A required parameter is absent.
@@ -22,7 +22,7 @@ pub enum Refusal {
     /// A parameter has the wrong type. The message does not quote its value, which may be a secret.
     #[error("{0} is not of its type.")]
     WrongType(&'static str),
-    /// The service gave out no such token for a next page.
+    /// The pagination token is invalid.
     #[error("The {0} is not valid.")]
     BadToken(&'static str),
     /// A value breaks a rule.
@@ -45,13 +45,13 @@ pub enum Refusal {
     /// The catalog or a node does not answer.
     #[error("{0}")]
     Unavailable(String),
-    /// Another writer came first, so the call is tried again.
+    /// A conditional write lost a race with another writer, so the call is retried.
     #[error("{0}")]
     Contested(String),
     /// Another service refused a step.
     #[error(transparent)]
     Service(#[from] Refused),
-    /// A reason that only one service has.
+    /// A service-specific error, with its own status and code.
     #[error("{}", .0.message)]
     Coded(#[from] FrontDoorError),
 }

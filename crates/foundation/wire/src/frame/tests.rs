@@ -1,4 +1,4 @@
-//! The frame around a service with two operations.
+//! Tests of the service framework, with a sample service of two operations.
 
 use std::task::{Context, Poll, Waker};
 

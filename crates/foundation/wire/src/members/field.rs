@@ -1,4 +1,4 @@
-//! Where a record keeps the values of parameters.
+//! Maps request parameters to the fields of a resource's catalog record.
 
 use std::collections::BTreeMap;
 
@@ -75,7 +75,7 @@ impl Holder for Others {
 }
 
 /// Implements [`Holder`]: says which field has which parameter. `_` names the holder of all other parameters, where the record
-/// has one. The parameters under `computed` are shown, and are not set by a table.
+/// has one. The parameters under `computed` appear in responses, but are not set from requests.
 #[macro_export]
 macro_rules! holder {
     ($record:ty as $it:ident { $($($name:literal)|+ => $field:expr,)* $(_ => $others:expr,)? }

@@ -1,7 +1,7 @@
 //! Tables of the parameters that requests have: one table for each kind of resource, one row for each parameter.
 //!
-//! A row gives a parameter one of three fates: acted on, recorded, refused. For a plain parameter, the table also does the work:
-//! it parses, checks, sets, inherits, holds back and shows the value. Must not know what any parameter does.
+//! A row says whether its parameter is acted on, only stored, or refused. Unless a handler parses the parameter, the table also
+//! parses, validates, sets, inherits, defers and returns its value. Must not know what any parameter does.
 
 mod field;
 mod row;

@@ -1,4 +1,5 @@
-//! One row of a table: a parameter's name, type, bounds, default, actions and fate.
+//! The definition of a request parameter: its name, type, bounds, default, actions, and whether it is acted on, stored or
+//! refused.
 
 use serde::Serialize;
 
@@ -37,7 +38,7 @@ pub(super) enum Kind {
     Any,
 }
 
-/// A parameter. Parameters that no table parses may share a row.
+/// The definition of a request parameter. Parameters that are not parsed from their definition may share one.
 #[derive(Debug, Clone, Copy)]
 pub struct Row {
     pub(super) name: &'static str,
@@ -89,7 +90,7 @@ pub const fn acted(names: &'static [&'static str], actions: &'static str) -> Row
     shared_row(names, actions, Kind::Handled)
 }
 
-/// Parameters that the handlers read and record.
+/// Defines request parameters that the handlers parse and store, but that have no effect.
 #[must_use]
 pub const fn recorded(names: &'static [&'static str], actions: &'static str) -> Row {
     acted(names, actions).recorded()

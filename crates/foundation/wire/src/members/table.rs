@@ -1,4 +1,4 @@
-//! The table of one kind of resource, and what follows from its rows.
+//! The table of request parameters for one kind of resource, and the parsing, validation and output that it drives.
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
@@ -50,8 +50,9 @@ pub struct Table {
 }
 
 impl Table {
-    /// `resource` is a plural, as in `DB instances`. Each action has a letter, by which rows name it. The first row for a
-    /// parameter and an action holds, so a table can put its differences before the rows of another one.
+    /// Defines a table of request parameters. `resource` is a plural, as in `DB instances`. Each action has a letter, by which
+    /// rows name it. The first row for a parameter and an action holds, so a table can put its differences before the rows of
+    /// another one.
     #[must_use]
     pub const fn new(
         resource: &'static str,
@@ -89,7 +90,7 @@ impl Table {
         let Some((offered, remedy)) = row.refusal else {
             return Ok(());
         };
-        // Clients send `false` and `0` for what they do not ask.
+        // Clients send `false` and `0` for options that they leave unset.
         let passes = |value: &&&str| {
             value.eq_ignore_ascii_case("false") || **value == "0" || offered.contains(value)
         };
@@ -107,7 +108,7 @@ impl Table {
         }))
     }
 
-    /// Sets the plain parameters of a new resource: as the request says, else to their defaults.
+    /// Sets a new resource's table-driven parameters from the request, or else to their defaults.
     ///
     /// # Errors
     /// As [`InputError`].
@@ -135,7 +136,7 @@ impl Table {
         }
     }
 
-    /// Sets the plain parameters that the request has, at once.
+    /// Applies the request's table-driven parameters to the record immediately.
     ///
     /// # Errors
     /// As [`InputError`].
@@ -146,8 +147,8 @@ impl Table {
         Ok(())
     }
 
-    /// Sets the plain parameters that the request has: in `record`, or in `pending` where their rows say so. Asking for the value
-    /// in force takes a pending change back.
+    /// Applies the request's table-driven parameters to `record`, or to `pending` for those defined as deferred. Requesting the
+    /// current value cancels a pending change.
     ///
     /// # Errors
     /// As [`InputError`].
@@ -190,7 +191,7 @@ impl Table {
         })
     }
 
-    /// The fields of `PendingModifiedValues` that the rows give.
+    /// The fields of `PendingModifiedValues` that this table's parameters generate.
     pub fn pending_fields(&self, pending: &dyn Holder) -> impl Iterator<Item = Element> {
         let rows = self.entries().iter().filter(|(_, row, _)| row.is_pending);
         rows.filter_map(move |(name, row, _)| {

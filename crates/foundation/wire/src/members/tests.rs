@@ -1,4 +1,4 @@
-//! A table of a made-up resource.
+//! Tests of a request parameter table for a made-up resource.
 
 use super::*;
 use crate::error::InputError;

@@ -72,7 +72,7 @@ impl Payload {
         matches!(self.0, Signed::InChunks(_))
     }
 
-    /// Takes the next piece, and returns the bytes that may pass.
+    /// Verifies the next bytes of the streamed body, and returns those that may be forwarded.
     ///
     /// # Errors
     /// When a chunk is malformed, or its signature is wrong.
@@ -87,7 +87,7 @@ impl Payload {
         }
     }
 
-    /// Returns the last bytes.
+    /// Completes the body's verification, and returns the bytes that were held back.
     ///
     /// # Errors
     /// When the body is not the one that was signed.

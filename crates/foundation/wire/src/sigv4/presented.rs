@@ -25,8 +25,7 @@ pub struct Scope {
 }
 
 impl Scope {
-    /// The scope that a request names, whatever else is wrong with its signature: says in whose form an
-    /// error is to be written, and nothing more.
+    /// The credential scope that a request claims, unverified. It serves only to choose the protocol of error responses.
     #[must_use]
     pub fn peek(target: &str, headers: &HeaderMap) -> Option<Scope> {
         let in_header = headers

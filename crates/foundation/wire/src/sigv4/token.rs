@@ -15,7 +15,7 @@ use crate::query::Form;
 const SECONDS_MAX: i64 = 15 * 60;
 const ACTION: &str = "connect";
 
-/// A service that takes tokens.
+/// A service that accepts IAM login tokens.
 #[derive(Debug, Clone, Copy)]
 pub struct Audience {
     /// Its name in a signature's scope.

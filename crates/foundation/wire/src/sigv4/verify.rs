@@ -1,4 +1,4 @@
-//! The check itself: read, compute again, compare in constant time.
+//! Signature verification: parses the signature, recomputes it, and compares in constant time.
 
 use http::header::HOST;
 use http::{HeaderMap, Method};

@@ -1,4 +1,4 @@
-//! A database as a resource of the calm drill.
+//! An SQL database under light load, for the drill that checks for false failovers (the calm drill).
 
 use std::time::Duration;
 

@@ -118,7 +118,7 @@ struct Client {
     history: Arc<Mutex<DynamoDbHistory>>,
     begun: Instant,
     draws: Draws,
-    /// Values and ledger items that were tried.
+    /// The number of writes that this client has attempted.
     written: u64,
     /// The last value seen for each key.
     seen: BTreeMap<String, Option<u64>>,

@@ -35,17 +35,17 @@ pub struct DynamoDbVerdict {
     pub seed: u64,
     /// Whether all promises were kept.
     pub kept: bool,
-    /// Writes that were acknowledged, to keys and to the ledger.
+    /// Acknowledged writes: both updates of the shared keys, and appended items.
     pub acknowledged: u64,
-    /// Items of the ledger that were acknowledged and are not there.
+    /// Appended items that were acknowledged but are missing.
     pub lost: u64,
-    /// Items of the ledger that are there more than once.
+    /// Appended items that are present more than once.
     pub repeated: u64,
     /// Writes of unknown outcome.
     pub unknown: u64,
     /// Writes and strong reads that surely failed.
     pub failed: u64,
-    /// Whether all answers fit into one order, key by key.
+    /// Whether each key's history is linearizable.
     pub linearizable: bool,
     /// The longest time without an acknowledged write, from the fault to the end.
     pub longest_without_write_ms: u64,
@@ -141,7 +141,7 @@ impl DynamoDbVerdict {
     }
 }
 
-/// All writes, to keys and to the ledger, as attempts.
+/// Converts all writes, to the shared keys and of appended items, into a history of attempts.
 fn writes(history: &DynamoDbHistory) -> History {
     let on_keys = history.operations.iter().filter_map(|operation| {
         let outcome = match (operation.action, operation.answer) {

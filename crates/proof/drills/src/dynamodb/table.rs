@@ -50,10 +50,10 @@ pub trait DrillTable: Send + Sync {
     /// Reads the value under the key.
     fn read<'a>(&'a self, client: u32, key: &'a str, freshness: Freshness) -> Boxed<'a, Reply>;
 
-    /// Adds an item to the ledger, under a key of its own that is not there yet.
+    /// Inserts an item under a new, unique key, for the later check for lost writes.
     fn append(&self, client: u32, id: WriteId) -> Boxed<'_, Reply>;
 
-    /// All of the ledger, by a strong scan.
+    /// The ids of all appended items, from a strongly consistent scan.
     fn ledger(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>>;
 
     /// Removes the table.

@@ -1,4 +1,4 @@
-//! The drill on a table in memory: a right one, and wrong ones.
+//! Tests the DynamoDB drill against in-memory tables: a correct one, and faulty ones.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;

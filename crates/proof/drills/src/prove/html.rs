@@ -1,4 +1,4 @@
-//! The table as one page that needs nothing else: no script, no font, no picture.
+//! The results of `quorate prove` as a self-contained HTML page, without scripts, fonts or images.
 
 use super::report::{COLUMNS, Proof, RowReport, RowVerdict};
 

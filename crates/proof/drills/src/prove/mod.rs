@@ -1,6 +1,7 @@
 //! `quorate prove`: one probe for every service, the evaluation of what it measured, and the table.
 //!
-//! Owns the rows, what each promises, and the order of a trial. Must not know how a resource is made or broken.
+//! Owns the scenarios (the report's rows), their guarantees, and the steps of a fault trial. Must not know how a resource is made
+//! or broken.
 
 mod html;
 mod probe;

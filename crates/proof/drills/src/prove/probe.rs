@@ -1,4 +1,5 @@
-//! The clients of one part: writers, a reader that asks for fresh writes, and one that waits for the missed ones.
+//! The clients that probe one database, shard or node: writers, a reader that samples fresh writes, and a reader that polls for
+//! missed ones.
 //!
 //! The readers are two, so that a late write does not hold up the next sample. One reader would count a long stall once.
 
@@ -18,7 +19,7 @@ use super::promise::{Loses, Promise};
 use super::verify::{Observed, ProbeTimes};
 use crate::workload::{Ledger, Readable, Reader, Recorder, Workload, WorkloadConfig};
 
-/// Writers for each part. The load is light, because all services share one machine with their clients.
+/// Writers for each probed database, shard or node. The load is light, because all services share one machine with their clients.
 const WRITERS: u32 = 2;
 const WRITE_EVERY: Duration = Duration::from_millis(25);
 const SAMPLE_EVERY: Duration = Duration::from_millis(25);
@@ -38,7 +39,8 @@ pub struct Part {
 }
 
 impl Part {
-    /// Creates a part to probe. `name` appears in messages, as in "shard 2". The ledger must be empty.
+    /// Describes a database, shard or node to probe. `name` appears in messages, as in "shard 2". `ledger`, which takes the test
+    /// writes, must be empty.
     pub fn new(name: &str, ledger: impl Ledger + Readable + 'static, promise: Promise) -> Part {
         let ledger = Arc::new(ledger);
         Part {
@@ -49,7 +51,7 @@ impl Part {
         }
     }
 
-    /// Reads the ledger back. A copy that may lag gets time to catch up.
+    /// Reads all test writes back. A copy that may lag gets time to catch up.
     async fn read_back(&self, history: &History) -> Result<Vec<WriteId>, String> {
         let catches_up = !self.promise.fresh_reads && self.promise.loses == Loses::Nothing;
         let deadline = Instant::now() + READ_BACK_WITHIN;
@@ -107,7 +109,7 @@ impl Probe {
         self.part.promise
     }
 
-    /// Stops the clients, and reads the ledger back.
+    /// Stops the clients, and reads all their writes back.
     pub(super) async fn finish(mut self) -> Observed {
         let history = self.workload.stop().await;
         let rows = self.part.read_back(&history).await;

@@ -1,4 +1,4 @@
-//! A service's guarantees to the clients of one of its parts.
+//! The guarantees that a service gives the clients of one database, shard or node during a fault.
 
 /// Which acknowledged writes may be gone after the fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,11 +18,11 @@ pub enum Writes {
     GoOn,
     /// No write is acknowledged, because too few copies are left. Reads are answered.
     Wait,
-    /// Nothing is promised: the part is down.
+    /// No write availability is guaranteed while the fault lasts.
     Stop,
 }
 
-/// The promises of one part.
+/// The durability, consistency and availability guarantees of one database, shard or node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Promise {
     /// The acknowledged writes that may be lost.

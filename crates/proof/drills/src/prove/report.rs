@@ -1,4 +1,4 @@
-//! The table as data, and the words of its cells.
+//! The results table of `quorate prove`, and the text of its cells.
 
 use serde::Serialize;
 
@@ -20,7 +20,7 @@ pub const COLUMNS: [&str; 8] = [
 /// The clients' measurements. Times are microseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Measured {
-    /// The longest time without an acknowledgement, from the fault on, on the part that waited longest.
+    /// The longest time without an acknowledgement, from the fault on, on the database, shard or node that waited longest.
     pub without_writes_us: u64,
     /// Writes that were acknowledged.
     pub acknowledged: u64,
@@ -52,7 +52,7 @@ pub enum RowVerdict {
     NotRun,
 }
 
-/// One row of the table.
+/// The result of one scenario: a row in the table that `quorate prove` prints.
 #[derive(Debug, Clone, Serialize)]
 pub struct RowReport {
     #[serde(skip)]
@@ -61,7 +61,7 @@ pub struct RowReport {
     service: &'static str,
     replication: &'static str,
     fault: &'static str,
-    /// None if the row was not run.
+    /// The clients' measurements; none if the scenario was not run.
     pub measured: Option<Measured>,
     /// The row's outcome.
     pub verdict: RowVerdict,
@@ -72,7 +72,7 @@ pub struct RowReport {
 }
 
 impl RowReport {
-    /// A row that could not be run; `why` is whole sentences.
+    /// The report for a scenario that could not be run. `why` consists of complete sentences.
     #[must_use]
     pub fn not_run(row: Row, why: String) -> RowReport {
         let [service, replication, fault] = row.words();
@@ -98,7 +98,7 @@ impl RowReport {
         }
     }
 
-    /// Which row it is.
+    /// The scenario that this report is for.
     #[must_use]
     pub fn row(&self) -> Row {
         self.row
@@ -146,7 +146,7 @@ pub(super) fn span(us: u64) -> String {
     }
 }
 
-/// The whole table.
+/// The complete results of `quorate prove`.
 #[derive(Debug, Clone, Serialize)]
 pub struct Proof {
     /// The program, the machine and the day, as a sentence.

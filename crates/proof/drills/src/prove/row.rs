@@ -1,11 +1,11 @@
-//! The rows of the table: a service in one form, under one fault.
+//! The scenarios of `quorate prove`, one for each row of its table: a service in one configuration, under one fault.
 
 use std::fmt;
 use std::str::FromStr;
 
 use super::promise::{Loses, Promise, Writes};
 
-/// A row, in the table's order.
+/// A scenario of `quorate prove`, in the order of its table's rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Row {
     /// A Multi-AZ instance, read through its endpoint.
@@ -43,7 +43,7 @@ pub enum Row {
 }
 
 impl Row {
-    /// All rows.
+    /// All scenarios.
     pub const ALL: [Row; 16] = [
         Row::MultiAz,
         Row::ReadReplica,
@@ -111,7 +111,7 @@ impl Row {
         }
     }
 
-    /// The row's guarantees. For Memcached, that is the promise of the nodes that the fault spares.
+    /// The scenario's guarantees. For Memcached, that is the promise of the nodes that the fault spares.
     #[must_use]
     pub fn promise(self) -> Promise {
         match self {

@@ -1,4 +1,4 @@
-//! One fault, and the rows that share it.
+//! A trial: one injected fault, and the scenarios that are measured during it.
 //!
 //! ```text
 //! undisturbed | strike | writes go on, or wait | mend | writes resume | recover | undisturbed | read back
@@ -21,7 +21,7 @@ const WRITES_WITHIN: Duration = Duration::from_secs(60);
 /// The minimum time for observing that writes block. It is longer than a failover takes.
 const WAIT_FOR_MIN: Duration = Duration::from_secs(5);
 
-/// Rows whose clients are at work.
+/// A set of scenarios whose clients are running, to be measured under one fault.
 pub struct Trial {
     rows: Vec<(Row, Vec<Probe>)>,
     phase: Duration,
@@ -31,7 +31,7 @@ impl Trial {
     /// Starts the clients, and lets them work undisturbed for one `phase`.
     ///
     /// # Errors
-    /// When a part takes no writes even without a fault.
+    /// When a probed database, shard or node takes no writes even without a fault.
     pub async fn begin(rows: Vec<(Row, Vec<Part>)>, phase: Duration) -> anyhow::Result<Trial> {
         let start = |(row, parts): (Row, Vec<Part>)| {
             (row, parts.into_iter().map(Probe::start).collect::<Vec<_>>())
@@ -47,7 +47,7 @@ impl Trial {
         Ok(Trial { rows, phase })
     }
 
-    /// Ends the clients of a row that the fault would miss.
+    /// Drops a scenario that the fault would not affect, and stops its clients.
     pub fn leave_out(&mut self, row: Row) {
         self.rows.retain(|(other, _)| *other != row);
     }
@@ -97,7 +97,8 @@ impl Trial {
         }
     }
 
-    /// Gives these parts time to acknowledge a write. The checker sees in the history whether they did.
+    /// Waits, up to a timeout, for an acknowledged write on each probe whose write guarantee matches `is_due`. The checker
+    /// evaluates the history later.
     async fn await_writes(&self, is_due: fn(Writes) -> bool) {
         let due = self.probes().filter(|p| is_due(p.promise().writes));
         let workloads = due.map(|probe| &probe.workload);

@@ -1,4 +1,4 @@
-//! From what clients observed to a row of the table. Pure.
+//! Turns the clients' observations into one scenario's result. Pure.
 
 use std::collections::BTreeSet;
 
@@ -16,24 +16,24 @@ use super::row::Row;
 pub(super) struct ProbeTimes {
     /// The fault is about to be injected.
     pub(super) strike_us: u64,
-    /// The fault is surely there.
+    /// When the fault was certainly in effect.
     pub(super) down_us: u64,
     /// The fault is about to be mended.
     pub(super) mend_us: u64,
-    /// Writes have had their time to resume.
+    /// When the wait for writes to resume after the fault ended.
     pub(super) mended_us: u64,
     /// The clients are about to stop.
     pub(super) end_us: u64,
 }
 
-/// The observations of one part's clients.
+/// The observations of the clients of one database, shard or node.
 #[derive(Debug, Clone)]
 pub(super) struct Observed {
     pub(super) name: String,
     pub(super) promise: Promise,
     pub(super) fault_times: ProbeTimes,
     pub(super) history: History,
-    /// The ledger at the end, or why it could not be read.
+    /// The ids of the writes that were present at the end, or why they could not be read.
     pub(super) rows: Result<Vec<WriteId>, String>,
     pub(super) sightings: Vec<Sighting>,
     /// When each read began that was answered.
@@ -42,7 +42,7 @@ pub(super) struct Observed {
     pub(super) failed_reads: usize,
 }
 
-/// Adds up the parts of a row, and checks each against its promise.
+/// Sums up a scenario's observations over its databases, shards or nodes, and checks each against its guarantees.
 pub(super) fn verify(row: Row, parts: &[Observed]) -> RowReport {
     let sightings: Vec<_> = parts.iter().flat_map(Observed::of_kept_writes).collect();
     let freshness = check_freshness(&sightings);

@@ -84,13 +84,13 @@ pub trait Reader: Send {
     fn has(&mut self, id: WriteId) -> Boxed<'_, anyhow::Result<bool>>;
 }
 
-/// A ledger whose rows can be read one by one while it is written.
+/// A store of test writes (a ledger) whose rows can be read individually during the workload.
 pub trait Readable: Send + Sync {
     /// Opens a connection. Bounded in time by the implementation.
     fn reader(&self) -> Boxed<'_, anyhow::Result<Box<dyn Reader>>>;
 }
 
-/// A ledger that sessions write to.
+/// An append-only store of uniquely identified test writes, used to detect lost or duplicated writes.
 pub trait Ledger: Send + Sync {
     /// Opens a session. Bounded in time by the implementation.
     fn connect(&self) -> Boxed<'_, anyhow::Result<Box<dyn Session>>>;

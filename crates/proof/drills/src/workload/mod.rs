@@ -1,4 +1,4 @@
-//! Concurrent clients that write a ledger and keep an honest history of it.
+//! Concurrent clients that append uniquely identified rows, and record each write's outcome.
 
 mod client;
 mod recorder;

@@ -1,4 +1,4 @@
-//! The history as it grows.
+//! Records the clients' write attempts while a workload runs.
 
 use std::sync::Mutex;
 use std::time::Duration;

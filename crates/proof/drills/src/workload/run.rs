@@ -168,7 +168,7 @@ mod tests {
     use crate::region::Boxed;
     use crate::workload::client::WriteEnd;
 
-    /// A ledger whose writes end as scripted, then are acknowledged.
+    /// A mock store whose first writes have scripted outcomes. Later ones are acknowledged.
     #[derive(Default)]
     struct Scripted {
         script: Arc<Mutex<VecDeque<Outcome>>>,

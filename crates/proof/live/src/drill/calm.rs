@@ -1,4 +1,4 @@
-//! One small resource of each service, for the calm drill.
+//! One small resource of each service, for the drill that checks for false failovers (the calm drill).
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 
 /// A file size typical of a compiler's output.
 const FILE_BYTES: usize = 64 << 10;
-/// Files that are there at a time.
+/// Maximum files that the background disk load keeps at a time.
 const FILES: usize = 500;
 
 /// Background load on the machine, which runs until this is dropped.

@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a table may take to become active.
 const ACTIVE_WITHIN: Duration = Duration::from_secs(60);
 const POLL_EVERY: Duration = Duration::from_millis(100);
-/// How the keys of the ledger's items begin.
+/// The key prefix of the items that the drill appends to check for lost writes.
 const ROW: &str = "row-";
 
 /// A table that a drill makes in the region of a data folder.
@@ -217,7 +217,7 @@ impl LiveTable {
     }
 }
 
-/// The number of an item.
+/// The numeric value that an item holds.
 fn value_of(item: &Value) -> Option<u64> {
     item["v"]["N"].as_str()?.parse().ok()
 }

@@ -1,4 +1,4 @@
-//! The ledger as items of a table, which are read in the same region or in another one.
+//! A drill's test writes (its ledger) as items of a table, which are read in the same region or in another one.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -12,10 +12,10 @@ use quorate_oracle::WriteId;
 
 use crate::drill::LiveTable;
 
-/// Numbers ledgers and their connections, because several ledgers share a table.
+/// A counter that gives each set of test writes (ledger) and each connection a unique id, because several share a table.
 static NEXT: AtomicU32 = AtomicU32::new(1 << 16);
 
-/// The items whose keys begin with this ledger's prefix.
+/// A set of test writes in a DynamoDB table: the items whose keys have its prefix.
 #[derive(Clone)]
 pub struct TableLedger {
     writes: Arc<LiveTable>,
@@ -26,7 +26,7 @@ pub struct TableLedger {
 }
 
 impl TableLedger {
-    /// An empty ledger. It is read back from `reads`.
+    /// Creates an empty set of test writes, which is read back through `reads`.
     pub fn new(
         writes: &Arc<LiveTable>,
         reads: &Arc<LiveTable>,

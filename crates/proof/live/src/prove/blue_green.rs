@@ -1,4 +1,4 @@
-//! The row of blue/green deployments. It has an instance of its own, because a switchover replaces that.
+//! The blue/green scenario of `quorate prove`. It has its own DB instance, because a switchover replaces the instance.
 
 use anyhow::{Context, ensure};
 
@@ -20,7 +20,8 @@ pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
     create_blue(stage).await?;
     let target = add_proxy(stage, BLUE).await?;
     let ledger = ledger(target.clone()).await?;
-    // Logical replication needs a replica identity. The ledger deliberately has no key, so that duplicate writes show.
+    // Logical replication needs a replica identity. The table of test writes deliberately has no key, so that duplicate writes
+    // show.
     target
         .connect()
         .await?

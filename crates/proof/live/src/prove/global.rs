@@ -1,4 +1,5 @@
-//! The row of global tables: each region writes, the other one reads, and the links between them are cut and healed.
+//! The global table scenario of `quorate prove`: each region writes, the other one reads, and the links between them are cut and
+//! healed.
 
 use anyhow::Context;
 

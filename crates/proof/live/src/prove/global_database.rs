@@ -1,4 +1,5 @@
-//! The row of global databases: clients use the first region's global writer endpoint, while the primary moves to the second.
+//! The global database scenario of `quorate prove`: clients use the first region's global writer endpoint, while the primary
+//! moves to the second.
 
 use anyhow::Context;
 

@@ -1,4 +1,4 @@
-//! The prerequisites that a row has on this host.
+//! The host prerequisites of each scenario of `quorate prove`.
 
 use quorate_drills::Row;
 use quorate_engines::{EngineError, RedisFlavour, find_memcached, find_redis};
@@ -8,7 +8,7 @@ use quorate_views::doctor::{self, Level};
 
 use super::service::Service;
 
-/// Why the host cannot run a row, with the remedy; none if it can.
+/// Why the host cannot run a scenario, with the remedy; none if it can.
 pub(super) fn lack(row: Row, config: &Config) -> Option<String> {
     let postgres = || {
         let found = find_postgres(&config.postgres_bin_dirs).map(|all| !all.is_empty());

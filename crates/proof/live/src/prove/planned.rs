@@ -1,4 +1,4 @@
-//! The rows whose fault is a change on request. Each has a trial of its own.
+//! The scenarios that test a planned change, such as a switchover. Each runs in its own trial.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ pub(super) const ROWS: [Row; 2] = [Row::Proxy, Row::BlueGreen];
 const CONNECTS_WITHIN: Duration = Duration::from_secs(60);
 const CONNECT_EVERY: Duration = Duration::from_millis(250);
 
-/// Reports on those of the rows that are in [`ROWS`]. Their services must be available.
+/// Runs and reports the planned-change scenarios ([`ROWS`]) among `rows`. Their resources must be available.
 pub(super) async fn run(prover: &Prover, stage: &Stage, rows: &[Row]) {
     for row in prover.open(rows) {
         let played = match row {
@@ -34,7 +34,7 @@ pub(super) async fn run(prover: &Prover, stage: &Stage, rows: &[Row]) {
     }
 }
 
-/// An empty ledger that is written and read at one endpoint.
+/// Creates an empty store of test writes, which is written and read at one endpoint.
 pub(super) async fn ledger(target: DatabaseTarget) -> anyhow::Result<PostgresLedger> {
     PostgresLedger::prepare_read(target.clone(), target, rand::random()).await
 }

@@ -1,4 +1,4 @@
-//! The course of a proof: which regions run when, and that every row gets a report.
+//! Orchestrates `quorate prove`: starts and removes its temporary regions, and makes sure that every scenario gets a report.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ use crate::drill::{LiveRegion, OwnRegion};
 
 const REGIONS: [&str; 2] = ["us-east-1", "eu-west-1"];
 
-/// Runs rows, and collects their reports.
+/// Runs the scenarios of `quorate prove`, and collects their reports.
 pub struct Prover {
     config: Config,
     config_path: Option<PathBuf>,
@@ -47,7 +47,7 @@ impl Prover {
         }
     }
 
-    /// Gives each row a report. The error says that a temporary region was not removed.
+    /// Runs the scenarios, and gives each a report. The error says that a temporary region was not removed.
     pub async fn run(&mut self, rows: &[Row]) -> anyhow::Result<()> {
         for row in rows {
             if let Some(why) = needs::lack(*row, &self.config) {
@@ -135,7 +135,7 @@ impl Prover {
         removed.with_context(|| format!("{} may be left", layout.root().display()))
     }
 
-    /// Those of the rows that have no report yet.
+    /// The scenarios among `rows` that have no report yet.
     pub(super) fn open(&self, rows: &[Row]) -> Vec<Row> {
         let reports = self.reports.borrow();
         let open = rows.iter().filter(|row| !reports.contains_key(row));
@@ -147,7 +147,7 @@ impl Prover {
         self.reports.borrow_mut().extend(keyed);
     }
 
-    /// Reports those of the rows as not run that have no report yet.
+    /// Reports each of these scenarios as not run, unless it already has a report.
     pub(super) fn give_up(&self, rows: &[Row], why: &anyhow::Error) {
         let why = format!("{why:#}");
         let why = format!("The row was not run: {}.", why.trim_end_matches('.'));

@@ -1,4 +1,4 @@
-//! The resources of the proof: how each is made, which zones lead it, and how clients reach it.
+//! The resources of `quorate prove`: how each is made, which zones lead it, and how clients reach it.
 
 use anyhow::Context;
 
@@ -21,7 +21,7 @@ const AURORA_MEMBERS: u32 = 3;
 /// Shards of the Redis cluster: with three primaries, a majority remains to elect a successor.
 const SHARDS: usize = 3;
 
-/// A resource of the first region. Rows of the same service share it.
+/// A test resource in the first region, shared by all scenarios of its service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Service {
     Table,
@@ -34,7 +34,7 @@ pub(super) enum Service {
 }
 
 impl Service {
-    /// The shared resource that a row runs against. None for the global table, which its row creates.
+    /// The shared resource that a scenario runs against. None for the global table, which its scenario creates.
     pub(super) fn of(row: Row) -> Option<Service> {
         Some(match row {
             Row::MultiAz | Row::ReadReplica | Row::Proxy | Row::BlueGreen => Service::Instance,
@@ -160,7 +160,7 @@ pub(super) async fn add_replica(stage: &Stage) -> anyhow::Result<()> {
     instance(stage, REPLICA).await.map(drop)
 }
 
-/// Empty ledgers for a row whose fault hits `zone`.
+/// The databases, shards or nodes to probe in a scenario whose fault hits `zone`, each with an empty store for test writes.
 pub(super) async fn parts(stage: &Stage, row: Row, zone: &ZoneName) -> anyhow::Result<Vec<Part>> {
     let service = Service::of(row).context("the row needs several regions")?;
     let run = rand::random::<u32>();
@@ -171,7 +171,7 @@ pub(super) async fn parts(stage: &Stage, row: Row, zone: &ZoneName) -> anyhow::R
         let ledger = PostgresLedger::prepare_read(region.target(writes), region.target(reads), run);
         anyhow::Ok(vec![Part::new(name, ledger.await?, promise)])
     };
-    // A row that may read stale data reads where users do that: away from the writer.
+    // A scenario that allows stale reads uses a replica or the reader endpoint, as users would.
     let is_fresh = promise.fresh_reads;
     match service {
         Service::Instance => {

@@ -1,4 +1,4 @@
-//! A temporary region as the proof handles it: its state, and the life of its nodes.
+//! A temporary region of `quorate prove`: reads its state, and kills and restarts its nodes.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::drill::{LiveRegion, LiveTable};
 const WHOLE_WITHIN: Duration = Duration::from_secs(120);
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
-/// The first region of a data folder.
+/// A handle on the first temporary region of `quorate prove`.
 pub(super) struct Stage {
     pub(super) layout: Layout,
     pub(super) region: LiveRegion,

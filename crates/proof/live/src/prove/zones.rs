@@ -1,4 +1,4 @@
-//! The rows whose fault is the death of a zone. Rows that are led from the same zone share one trial.
+//! The scenarios whose fault is a zone failure. Those whose primaries are in the same zone share one trial.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use super::{Prover, planned};
 /// Maximum zone failures to inject. Three zones need three, and more only if leaders move by themselves.
 const TRIALS_MAX: usize = 6;
 
-/// Makes the resources of these rows, and reports on each row.
+/// Creates these scenarios' resources, then runs and reports each scenario.
 pub(super) async fn run(prover: &Prover, stage: &Stage, rows: &[Row]) -> anyhow::Result<()> {
     create(prover, stage, rows).await;
     stage.whole().await?;
@@ -44,7 +44,7 @@ pub(super) async fn run(prover: &Prover, stage: &Stage, rows: &[Row]) -> anyhow:
     Ok(())
 }
 
-/// Makes all resources side by side. One that fails costs only its own rows.
+/// Creates all resources concurrently. A failure affects only the scenarios that use that resource.
 async fn create(prover: &Prover, stage: &Stage, rows: &[Row]) {
     prover.tell("creating the resources");
     let services = || -> BTreeSet<Service> {
@@ -77,7 +77,7 @@ async fn leading_zones(stage: &Stage, row: Row) -> anyhow::Result<Vec<ZoneName>>
     service.leading_zones(stage).await
 }
 
-/// The rows whose resource has a primary in this zone.
+/// The scenarios whose resource has a primary in this zone.
 async fn led_from(stage: &Stage, rows: &[Row], zone: &ZoneName) -> anyhow::Result<Vec<Row>> {
     let mut hit = Vec::new();
     for row in rows {
@@ -101,7 +101,7 @@ async fn lose_zone(
         probed.push((*row, parts(stage, *row, zone).await?));
     }
     let mut trial = Trial::begin(probed, prover.phase).await?;
-    // A fault that misses the leader proves nothing. Such a row stays open for another trial.
+    // A fault that misses the leader proves nothing. Such a scenario is retried in another trial.
     let hit = led_from(stage, rows, zone).await?;
     for row in rows.iter().filter(|row| !hit.contains(row)) {
         trial.leave_out(*row);

@@ -1,7 +1,7 @@
 //! Every recovery at a higher epoch keeps acknowledged writes, whether it was decided before or after the acknowledgement.
 //!
 //! This is what fences writers: an older writer may be told late that four copies have a record, but only of a record that they
-//! had before a recovery fenced them, and such a record lies at or below the cut of each later recovery.
+//! had before a recovery fenced them, and such a record lies at or below the truncation point of each later recovery.
 
 use quorate_volume::protocol::{Cut, CutHistory, VolumeEpoch};
 

@@ -26,14 +26,14 @@ pub enum Breach {
         /// The LSN at which the recovery truncated the log.
         cut: Lsn,
     },
-    /// A view does not show what was acknowledged before it was opened.
+    /// A reader's view of the volume lacks writes that were acknowledged before it was opened.
     ViewBehind {
         /// The highest acknowledged LSN.
         acknowledged: Lsn,
         /// The view's read point.
         view: Lsn,
     },
-    /// A recovery's history does not extend the previous one.
+    /// A recovery's list of log truncation points does not extend the previous recovery's.
     Line(String),
     /// The volume after a recovery is not a prefix of its log, up to a consistency point.
     NotAPrefix(String),
@@ -56,6 +56,6 @@ pub enum Breach {
     Overruled(String),
     /// The volume did not come back after the faults had ended.
     Stuck(String),
-    /// A core found an invariant of its own broken.
+    /// The protocol code panicked on one of its own invariants.
     Panicked(String),
 }

@@ -78,7 +78,7 @@ impl Target {
                     .map(|described| (kind, described)),
             );
         }
-        // A group may have the name of the node that it was made from.
+        // A replication group may share its name with the cache node that it was created from.
         found.dedup_by_key(|(kind, _)| kind.prefix);
         let (kind, described) = match &found[..] {
             [] => bail!(

@@ -23,7 +23,7 @@ const SHOW_EVERY: Duration = Duration::from_millis(200);
 /// The length of the digest prefix that names a folder.
 const DIGEST_LENGTH: usize = 16;
 
-/// Adds the engines that are in one place.
+/// Adds the engines found in a registry's image, an image file, or a root file system.
 pub(super) async fn add(args: AddArgs) -> anyhow::Result<()> {
     let config = Config::load(args.host.config.as_deref())?;
     let (layout, engines) = open(&args.host, &config)?;
@@ -86,7 +86,7 @@ impl Adding<'_> {
             "there is no engine in {0}: install one there, for example with `chroot {0} apt-get install postgresql`",
             root.display()
         );
-        // Trials share one folder.
+        // Take the lock, because all trial runs of engines share one folder.
         let _lock = self.engines.store.grow()?;
         let limits = self.try_out(&root).await?;
         self.note(found, &limits, &root, None)

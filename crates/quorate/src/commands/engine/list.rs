@@ -15,9 +15,9 @@ use crate::table::{print_json, print_table};
 struct Row {
     engine: &'static str,
     version: String,
-    /// The engine's location: a folder of the host, or the root that was added.
+    /// The engine's location: a folder of the host, or the root file system that was added.
     place: PathBuf,
-    /// The image that the root was unpacked from.
+    /// The container image that the engine's root file system was unpacked from.
     image: Option<String>,
     added: bool,
 }

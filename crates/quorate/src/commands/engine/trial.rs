@@ -1,4 +1,4 @@
-//! Tries the engines of a root before they are added.
+//! Test-runs the engines in a root file system before they are added.
 
 use std::collections::BTreeMap;
 
@@ -14,10 +14,11 @@ use quorate_region::{EngineIssuer, IssuedCertificate};
 
 use crate::engines::{HostEngines, of_redis};
 
-/// The limits of engines, one sentence each, by their names as in `postgres:17.4`.
+/// Each engine's limitations, one sentence each, keyed by a name such as `postgres:17.4`.
 pub(super) type Limits = BTreeMap<String, Vec<String>>;
 
-/// Starts each engine of a root, copies it, and runs the copy as a replica. The caller holds the lock of the added engines.
+/// Starts each engine of a root file system, copies it, and runs the copy as a replica. The caller holds the lock of the added
+/// engines.
 pub(super) async fn try_root(
     layout: &Layout,
     engines: &HostEngines,

@@ -46,7 +46,7 @@ pub(super) async fn add(options: &OfficeOptions, node: &str, out: &Path) -> anyh
     office.place(&info, out).await
 }
 
-/// Gives the place of a node whose host is lost for good to another host.
+/// Moves a node from a permanently lost host to a new one.
 pub(super) async fn replace(
     options: &OfficeOptions,
     node: &NodeId,

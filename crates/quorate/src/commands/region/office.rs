@@ -91,7 +91,7 @@ impl Office {
         }
     }
 
-    /// A process, and the gateway beside it if it is the node of a host.
+    /// The process, plus its host's gateway if it is a node that runs under `quorate host`.
     pub(super) fn with_gateway(&self, role: &PeerRole) -> Vec<PeerRole> {
         match role {
             PeerRole::Node(node) if host_config(&self.layout).is_some() => {
@@ -161,7 +161,7 @@ impl Office {
         Ok(PeerRole::Gateway(name))
     }
 
-    /// This folder's cached copy of the region's directory.
+    /// This folder's cached copy of the region's directory of node addresses and token revocations.
     pub(super) fn directory(&self) -> anyhow::Result<Directory> {
         let known = KnownDirectory::default();
         known.keep_in(self.layout.region(&self.map.region).join("directory"))?;
@@ -180,7 +180,8 @@ impl Office {
         GatewayRegion::follow_as(own, &self.layout.region(name))
     }
 
-    /// Changes the directory in the catalog, and then here; returns what `change` returned.
+    /// Updates the directory of nodes and token revocations in the catalog, then this folder's cached copy. Returns the result of
+    /// `change`.
     ///
     /// A change whose reply was lost is retried, so `change` must be idempotent.
     pub(super) async fn change<T>(

@@ -37,7 +37,7 @@ pub(super) fn create(layout: &Layout, region: RegionName, nodes: &[String]) -> a
     Ok(())
 }
 
-/// Writes a token of the generation that is in use.
+/// Writes a join token of the process's current generation.
 pub(super) async fn token(
     options: &OfficeOptions,
     of: ProcessOption,

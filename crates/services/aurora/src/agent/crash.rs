@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use crate::agent::member::Member;
 
-/// The file in which the engine leaves the order: `dispatcher` or `node`.
+/// The file in which the engine leaves a user's crash injection request: `dispatcher` or `node`.
 const ORDER: &str = "quorate.crash";
-/// The timeout for durably removing a crash order from the volume. Otherwise the next writer would find it again.
+/// The timeout for durably removing a crash injection request from the volume. Otherwise the next writer would find it again.
 const TAKE_WITHIN: Duration = Duration::from_secs(5);
 
 impl Member {
-    /// Executes a pending crash order. Returns whether there was one.
+    /// Executes a pending crash injection request. Returns whether there was one.
     pub(super) async fn crash_on_order(&mut self) -> bool {
         let data = self.mountpoint(self.slot);
         let taking = tokio::task::spawn_blocking(move || take(&data));
@@ -42,7 +42,7 @@ impl Member {
     }
 }
 
-/// Durably removes the crash order, and returns it.
+/// Durably removes the crash injection request, and returns it.
 fn take(data: &Path) -> std::io::Result<Option<String>> {
     let file = data.join(ORDER);
     let order = match std::fs::read_to_string(&file) {

@@ -19,7 +19,7 @@ impl Driven for Member {
         if self.asleep.is_some() {
             return Ok(Progress::Asleep);
         }
-        // An iteration that returns before its step gives up its place in the queue.
+        // Take the ticket for the node's heavy-work queue, so that an early return releases it.
         let mut turn = self.turn.take();
         self.notice_exit();
         let Some(assignment) = Assignment::at(&self.host.base.catalog, &self.resource_id)? else {

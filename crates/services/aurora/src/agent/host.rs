@@ -34,7 +34,7 @@ pub struct AuroraConfig {
     pub identity: PathBuf,
     /// Bytes of pages that a mount keeps in memory.
     pub cache_bytes: usize,
-    /// The overlay size at which a reader starts over on a newer view.
+    /// The size of a reader's locally written pages (its overlay) at which it restarts on a newer view of the volume.
     pub overlay_bytes_max: u64,
     /// How long idle sessions may stay on a reader's replaced engine.
     pub drain_time: Duration,
@@ -63,7 +63,7 @@ pub(super) struct MountHandle {
     pub(super) at: Option<Epoch>,
     pub(super) orders: mpsc::Sender<MountOrder>,
     pub(super) state: watch::Receiver<MountState>,
-    /// The layout that was last sent to the mount.
+    /// The placement of the volume's segments, as last sent to the mount process.
     pub(super) told: Arc<Mutex<Option<Layout>>>,
 }
 

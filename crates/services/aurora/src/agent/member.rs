@@ -31,12 +31,12 @@ pub(super) const STOP_TIMEOUT: std::time::Duration = std::time::Duration::from_s
 /// The backoff before remounting, after a mount exited or no engine started on it.
 const REST: std::time::Duration = std::time::Duration::from_secs(1);
 
-/// A mount, and what it was made for.
+/// A member's FUSE mount of the volume, as a writer or as a reader.
 pub(super) struct Mount {
     pub(super) process: MountProcess,
     /// The epoch at which the mount writes; none for a reader's mount.
     pub(super) at: Option<Epoch>,
-    /// The state of moves to newer views. Set only for a reader that follows the volume.
+    /// The state of a reader's periodic switches to newer views of the volume. None unless its mount supports them.
     pub(super) moving: Option<Moving>,
 }
 
@@ -49,7 +49,7 @@ pub(super) struct Member {
     pub(super) certificates: Certificates,
     pub(super) mount: Option<Mount>,
     pub(super) engine: Option<Engine>,
-    /// The slot that holds the mount and the engine.
+    /// Which of the two locations in the member's folder holds the serving mount and engine.
     pub(super) slot: Slot,
     pub(super) succession: Succession,
     /// The relay to a replication source in another region.
@@ -69,7 +69,7 @@ pub(super) struct Member {
     pub(super) is_current: bool,
     /// Whether its view was opened without a writer, and so may include records that the next writer truncates.
     pub(super) is_alone: bool,
-    /// The cluster's `unrepeatable_at` when a reader got its view.
+    /// The time of the writer's last nondeterministic statement (`unrepeatable_at`), as of when this reader opened its view.
     pub(super) view_follows: Option<UnixMillis>,
     /// Whether a writer has logged a statement that readers cannot replay, and the catalog does not say so yet.
     pub(super) has_unrepeatable: bool,
@@ -78,7 +78,7 @@ pub(super) struct Member {
     /// Since when a reader that is about to start has waited for the writer's checkpoint.
     pub(super) awaits_checkpoint_since: Option<Instant>,
     pub(super) quota: Option<Quota>,
-    /// Set while a serverless engine runs.
+    /// The engine's load and idleness measurements. Set only while a serverless engine runs.
     pub(super) meter: Option<Meter>,
     /// The catalog snapshot in which the member was found paused.
     pub(super) asleep: Option<Assignment>,
@@ -297,7 +297,8 @@ impl Member {
         }
     }
 
-    /// Ends the engine so that it starts again. A reader whose files have moved on needs a new view for that.
+    /// Stops the engine for a restart. A reader that switches between views of the volume is unmounted too, since it needs a
+    /// fresh view.
     pub(super) async fn end_for_restart(&mut self) {
         self.end_sibling().await;
         if self.follows_volume() {

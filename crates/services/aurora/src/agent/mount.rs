@@ -1,4 +1,4 @@
-//! A mount process, as its agent holds it.
+//! The agent's handle on a child process that serves a volume by FUSE.
 //!
 //! Invariant: the process does not outlive [`MountProcess`]: it exits when its standard input closes.
 
@@ -37,9 +37,9 @@ pub(super) struct MountState {
     pub(super) volume: Option<VolumeStatus>,
     /// When that status was reported, relative to the process's start.
     pub(super) volume_at: Duration,
-    /// The size of a reader's overlay.
+    /// The size of a reader's locally written pages (its overlay).
     pub(super) overlay_bytes: u64,
-    /// The number and result of the newest step that is done.
+    /// The sequence number and result of the last command that the mount process completed.
     done: Option<(u64, Result<(), String>)>,
     /// Why the mount ended.
     pub(super) ended: Option<String>,
@@ -129,7 +129,7 @@ impl MountProcess {
     }
 }
 
-/// Orders the steps of a reader's mount.
+/// Sends commands to a reader's mount process, such as switching to a newer view.
 #[derive(Clone)]
 pub(super) struct MountSteps {
     orders: mpsc::Sender<MountOrder>,
@@ -137,7 +137,7 @@ pub(super) struct MountSteps {
 }
 
 impl MountSteps {
-    /// Orders a step, and returns its number.
+    /// Sends a command to the mount process, and returns its sequence number.
     pub(super) async fn begin(&self, step: MountStep) -> Result<u64, StepError> {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
@@ -146,7 +146,7 @@ impl MountSteps {
             .map_err(|_| StepError::Host(ENDED.to_owned()))
     }
 
-    /// Orders a step, and waits for its result.
+    /// Sends a command to the mount process, and waits for its result.
     pub(super) async fn take(&self, step: MountStep) -> Result<(), StepError> {
         let number = self.begin(step).await?;
         let result = |state: &MountState| match (&state.ended, &state.done) {

@@ -1,4 +1,4 @@
-//! Keeps a running reader on a recent view of the volume, so that its overlay stays small.
+//! Keeps a running reader on a recent view of the volume, so that its file of locally written pages (the overlay) stays small.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -16,17 +16,18 @@ use crate::mount::MountStep;
 
 /// The overlay growth at which a reader moves to a newer view, unless `aurora_overlay_bytes` asks for less.
 const GROWTH_BYTES_MAX: u64 = 256 << 20;
-/// A reader also moves this often, because segments keep old versions for its view.
+/// The interval at which a reader switches to a newer view anyway, because segments must keep old page versions for its current
+/// view.
 const MOVE_EVERY: Duration = Duration::from_secs(30);
-/// A reader that could not move for this long counts as stuck.
+/// A reader that could not switch to a newer view of the volume for this long counts as stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(300);
 
-/// The state of one mount's moves to newer views.
+/// The state of a reader's periodic switches to newer views of the volume.
 pub(super) struct Moving {
     under_way: JoinSet<Result<(), StepError>>,
     tried: Instant,
     moved: Instant,
-    /// The overlay's smallest size since the last attempt.
+    /// The smallest size of the reader's locally written pages (its overlay) since the last attempt to switch views.
     least_bytes: u64,
 }
 
@@ -72,7 +73,7 @@ impl Member {
             .is_some_and(|moving| moving.moved.elapsed() < STUCK_AFTER)
     }
 
-    /// Begins a move in the background, if one is due.
+    /// Starts switching the reader to a newer view of the volume in the background, if that is due.
     pub(super) fn keep_moving(
         &mut self,
         assignment: &Assignment,

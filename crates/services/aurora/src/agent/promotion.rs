@@ -1,6 +1,7 @@
 //! A running reader becomes the writer, with its cache and without a recovery.
 //!
-//! The volume's files do not change before the handover. So whatever fails until then, an engine can start on them.
+//! The volume's files do not change until the promoted reader's files replace them. So whatever fails until then, an engine can
+//! start on them.
 
 use quorate_rds::agent::StepError;
 use quorate_rds::clusters::model::AuroraEngineState;

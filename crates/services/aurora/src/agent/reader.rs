@@ -114,7 +114,8 @@ impl Member {
         self.keep_reading(assignment, &server).await
     }
 
-    /// Lets the transactions of proxies finish before `leaves_as_outgrown`.
+    /// Drains DB proxies' transactions, then stops a reader that must restart to match a higher limit on its writer
+    /// (`leaves_as_outgrown`).
     async fn drain_as_outgrown(
         &mut self,
         assignment: &Assignment,
@@ -203,8 +204,8 @@ impl Member {
         self.overlay_bytes() > self.host.config.overlay_bytes_max && !self.has_moved_lately()
     }
 
-    /// Whether the reader keeps running for its sessions, which have priority while the disk has space. The overlay never
-    /// outgrows the reader's files.
+    /// Whether the reader postpones its restart for its sessions, which have priority while the disk has space. Its overlay of
+    /// locally written pages never outgrows the reader's files.
     async fn stays_for_clients(&self, server: &Server) -> Result<bool, StepError> {
         Ok(self.has_disk_space() && server.cluster.has_clients().await?)
     }

@@ -1,6 +1,7 @@
 //! The writer of a replica cluster: it replicates another cluster's writer into its own volume, and rejects client writes.
 //!
-//! It follows that writer wherever it goes. A promotion restarts the engine, except on a green side and in a global cluster.
+//! The replica follows the source's writer through failovers. A promotion restarts the engine, except on the green side of a
+//! blue/green deployment and in a global cluster.
 
 use std::net::SocketAddr;
 
@@ -56,7 +57,7 @@ impl Member {
         self.open_endpoints(assignment, server).await
     }
 
-    /// Whether its engine follows a cluster that it should not follow any more.
+    /// Whether the replica cluster was promoted while its engine still replicates from the former source.
     pub(super) fn is_promoted(&self, assignment: &Assignment) -> bool {
         let replicates = |part| matches!(part, Part::Replicates(_));
         let engine = self.engine.as_ref();

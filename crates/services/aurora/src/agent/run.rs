@@ -65,7 +65,7 @@ fn placed(host: &AuroraHost) -> BTreeSet<String> {
     placed
 }
 
-/// Resource ids of the members that left something here, wanted or not.
+/// Resource ids of the members that have files on this node, whether or not they are still placed here.
 fn left(host: &AuroraHost) -> BTreeSet<String> {
     let entries = std::fs::read_dir(&host.config.folder);
     let entries = entries.into_iter().flatten().flatten();

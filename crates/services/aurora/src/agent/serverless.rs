@@ -28,7 +28,7 @@ const DRAIN: Duration = Duration::from_secs(1);
 const SETTLE_EVERY: Duration = Duration::from_millis(100);
 const SETTLE_WITHIN: Duration = Duration::from_secs(3);
 
-/// The observations of one running engine.
+/// The load and idleness measurements of one running serverless engine.
 #[derive(Default)]
 pub(super) struct Meter {
     demand: Demand,

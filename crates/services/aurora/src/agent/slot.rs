@@ -1,4 +1,5 @@
-//! The two places in a member's folder for a mount and its engine. Only a reader with a successor uses the second.
+//! The two locations (slots) in a member's folder for a mount and its engine. The second is used only when a reader's engine is
+//! replaced.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! The steps of a member, one function each. Each may be interrupted anywhere and retried.
+//! The reconcile actions for an Aurora instance, one function each. Each may be interrupted anywhere and retried.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -29,7 +29,7 @@ use crate::mount::{MountMode, MountSpec};
 const START_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl Member {
-    /// Does one step.
+    /// Executes one reconcile action for this member.
     pub(super) async fn perform(
         &mut self,
         assignment: &Assignment,

@@ -1,6 +1,6 @@
 //! A MySQL reader gets a newer view from a second engine, and keeps its sessions (`docs/design/aurora-successors.md`).
 //!
-//! Invariant: the failure of the second engine, be it the successor or the former one, never reaches the serving one.
+//! Invariant: a failure of a reader's second engine, whether it is starting or draining, never affects the serving engine.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -22,9 +22,9 @@ use crate::mount::MountMode;
 
 /// The time that a reader's replacement engine gets to catch up, before it is abandoned.
 const READY_WITHIN: Duration = Duration::from_secs(600);
-/// A successor may be this far behind the engine that it replaces.
+/// The maximum lag of a reader's replacement engine behind the serving one, for it to take over.
 const BEHIND_MAX: Duration = Duration::from_millis(100);
-/// The free memory that a successor and its mount need, as a multiple of the serving engine's.
+/// The free memory that a reader's replacement engine and its mount need, as a multiple of the serving engine's.
 const MEMORY_MARGIN: f64 = 1.5;
 /// The timeout for polling the second engine, which bounds how long a hung one can delay the driver and a failover.
 const POLL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -33,11 +33,11 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) struct Succession {
     sibling: Option<Sibling>,
     failed_at: Option<Instant>,
-    /// The size of the serving engine's overlay when it took over.
+    /// The size of the serving engine's locally written pages (its overlay) when it took over.
     first_bytes: u64,
 }
 
-/// The mount and the engine in the slot that gets no new connections.
+/// A reader's second engine and its mount: either a replacement that is starting, or the old engine that is draining.
 struct Sibling {
     mount: Mount,
     engine: Option<Engine>,
@@ -228,7 +228,7 @@ impl Member {
         Ok(())
     }
 
-    /// Whether the sibling's engine streams the writer's log.
+    /// Whether the reader's second engine is streaming the writer's log.
     async fn keep_following(
         &self,
         assignment: &Assignment,
@@ -245,7 +245,7 @@ impl Member {
         Ok(following.streams)
     }
 
-    /// Swaps the serving engine and its sibling. The next round updates the catalog, and so the endpoints.
+    /// Swaps the serving engine and its replacement. The next round updates the catalog, and so the endpoints.
     async fn switch_to(&mut self, assignment: &Assignment, sibling: &mut Sibling) {
         tracing::info!(member = %assignment.name(), took = ?sibling.since.elapsed(), "the reader's successor takes the new connections");
         let successor = std::mem::replace(&mut sibling.engine, self.engine.take());

@@ -107,7 +107,8 @@ impl Member {
         self.end_engine(Stop::InOrder).await;
         match &mut self.upgrading {
             Some(upgrading) if self.mount.is_some() => upgrading.change(),
-            // An engine that had to be killed took the mount with it: the next writer begins with the check.
+            // An engine that had to be killed took the mount with it: the next writer restarts the upgrade from its compatibility
+            // check.
             _ => self.upgrading = None,
         }
         Ok(())

@@ -32,7 +32,7 @@ struct Seen {
 }
 
 impl Seen {
-    /// The volumes that are awake, or have changed since the last call.
+    /// The volumes whose clusters are not paused, or whose records have changed since the last call.
     fn stirring(&mut self, view: &View) -> Result<BTreeSet<VolumeId>, CatalogError> {
         let mut now = Seen {
             at: view.revision(),
@@ -230,7 +230,7 @@ async fn forget_when_gone(host: &AuroraHost, volume: &VolumeId) -> Result<(), Ca
     Ok(())
 }
 
-/// Sends a layout to its volume's mounts. A mount that does not accept it gets it at the next poll.
+/// Sends the placement of a volume's segments to its mount processes. A mount that does not accept it gets it at the next poll.
 ///
 /// A writer gets the layout only while the catalog has its epoch, read after the layout: a group's segments have promised no
 /// epoch when they are new, and a writer that was replaced could write there.
@@ -244,7 +244,7 @@ fn tell_mounts(host: &AuroraHost, layout: &Layout) -> Result<(), CatalogError> {
     };
     for mount in mounts.into_values().filter(is_meant) {
         let is_mounted = {
-            // A reader that takes over is mounted before it has opened the volume.
+            // A reader that is being promoted is already mounted, but has not opened the volume for writing yet.
             let state = mount.state.borrow();
             state.mounted.is_some() && (mount.at.is_none() || state.volume.is_some())
         };

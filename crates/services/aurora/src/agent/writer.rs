@@ -37,7 +37,7 @@ impl Member {
         self.begin_to_serve(assignment).await
     }
 
-    /// Makes sure of the accounts, then tells the catalog that the engine serves: endpoints open with that.
+    /// Creates any missing database accounts, then records in the catalog that the engine is serving, which opens the endpoints.
     pub(super) async fn begin_to_serve(
         &mut self,
         assignment: &Assignment,

@@ -35,7 +35,7 @@ pub(crate) fn plan_backup(world: &World, stored: &Stored<Cluster>) -> Option<Pla
     plan_archiver(world, stored, backup)
         .or_else(|| plan_base(world, stored, backup))
         .or_else(|| plan_expiry(world, cluster, backup))
-        // Plan trials after retention cleanup, which back-to-back trials would otherwise starve.
+        // Plan trial restores after retention cleanup, which back-to-back trials would otherwise starve.
         .or_else(|| plan_trial(world, stored, backup))
 }
 

@@ -10,7 +10,7 @@ const REPLACE_AFTER_MS: u64 = 300_000;
 pub struct AuroraConfig {
     /// How long a node may be silent before its segments and its readers are rebuilt elsewhere.
     pub replace_after_ms: u64,
-    /// Whether logs are archived and bases taken.
+    /// Whether volumes' logs are archived and automated snapshots taken.
     pub backs_up: bool,
     /// Bytes of a protection group of volumes that are made from now on.
     pub group_bytes: u64,

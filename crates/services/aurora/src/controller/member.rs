@@ -1,4 +1,4 @@
-//! Members: where they run, and how they leave.
+//! Plans the placement of a cluster's instances on nodes, and their removal.
 
 use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_control::{Plan, Stored};

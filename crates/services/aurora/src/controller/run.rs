@@ -27,7 +27,8 @@ pub struct AuroraController {
     idle: bool,
     /// The catalog's revision at the last poll.
     seen: Revision,
-    /// The revisions of the sleeping clusters to which nothing was due, by their resource ids. They are passed over until `all_due`.
+    /// The revisions of paused clusters that needed no change, by resource id. They are skipped until the next full pass
+    /// (`all_due`).
     sleeping: BTreeMap<String, Revision>,
     all_due: Instant,
 }

@@ -10,7 +10,7 @@ use crate::controller::writer::writer_gave_up;
 use crate::decide::lifecycle::{decide_cluster_status, decide_member_status};
 use crate::decide::quorum::unwritable_group;
 
-/// The end of a change of writer, or the cluster's next status.
+/// Plans the completion of a failover, or the cluster's next status transition.
 pub(super) fn plan_status(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     plan_failover_end(world, stored).or_else(|| plan_next_status(world, stored))
 }
@@ -108,7 +108,7 @@ pub(super) fn plan_storage_detail(world: &World, stored: &Stored<Cluster>) -> Op
     Some(change(world, stored, &record, &[], &what))
 }
 
-/// The next status of the first member that has one.
+/// Plans the status transition of the first member for which one is due.
 pub(super) fn plan_member_status(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let cluster = &stored.record;
     let (id, next) = cluster

@@ -10,7 +10,7 @@ use crate::controller::snapshot::readers_of;
 use crate::decide::transfer::{ReadingWay, decide_reading};
 use crate::decide::trial::{TrialDecision, TrialFacts, TrialOutcome, apply_outcome, decide_trial};
 
-/// The next change to a cluster's trials, if one is due.
+/// The next change to a cluster's trial restores, if one is due.
 pub(super) fn plan_trial(
     world: &World,
     stored: &Stored<Cluster>,

@@ -132,7 +132,7 @@ fn plan_repair(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
     None
 }
 
-/// The groups whose second set of segments has caught up, according to the writer of the cluster's present epoch.
+/// The protection groups whose replacement segment has caught up, according to the writer of the cluster's current epoch.
 fn filled(
     world: &World,
     stored: &Stored<Volume>,

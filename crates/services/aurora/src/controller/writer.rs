@@ -77,7 +77,7 @@ pub(super) fn plan_writer(world: &World, stored: &Stored<Cluster>) -> Option<Pla
     }
 }
 
-/// The planned interruption, if the decision replaces a healthy writer.
+/// The planned interruption for which DB proxies must drain, if the decision replaces a healthy writer.
 fn interruption(
     world: &World,
     cluster: &Cluster,

@@ -9,7 +9,7 @@ const REPLAY_BYTES_MIN: u64 = 1 << 20;
 /// A writer that logs less than this between two polls has time for a checkpoint.
 const IDLE_BYTES_MAX: u64 = 32 << 10;
 
-/// One poll of a writer.
+/// The WAL that crash recovery would have to replay, as of one poll of a writer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Backlog {
     /// Bytes of log since the last checkpoint.

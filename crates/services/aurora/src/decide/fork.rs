@@ -8,7 +8,7 @@ use quorate_volume::protocol::{Complete, GroupIndex, MembershipEpoch};
 /// The most clones that may share one volume's pages.
 const CLONES_MAX: usize = 15;
 
-/// A source as it is to be forked.
+/// The source volume of a copy-on-write clone, at its fork point.
 #[derive(Debug, Clone, Copy)]
 pub struct ForkOf<'a> {
     /// The source volume's id.
@@ -17,7 +17,7 @@ pub struct ForkOf<'a> {
     pub record: &'a Volume,
     /// The id of the view that pins the source's pages at the fork point.
     pub view: u64,
-    /// Each group's complete point as of the view; not empty.
+    /// Each protection group's complete LSN at the fork point; not empty.
     pub complete: &'a BTreeMap<GroupIndex, Complete>,
 }
 

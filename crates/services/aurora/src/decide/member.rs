@@ -57,7 +57,7 @@ pub enum MountFacts {
         /// The writer's epoch; none for a reader.
         at: Option<Epoch>,
     },
-    /// The volume is open for writing, and the files are still those of a reader.
+    /// A promotion is in progress: the volume is open for writing, but the mount still serves the reader's files.
     Sealed {
         /// The epoch at which the volume was opened.
         at: Epoch,
@@ -90,15 +90,16 @@ pub enum MemberStep {
     NoteStopped,
     /// Remove the member's local state, and record that.
     LetGo,
-    /// End what is left, and tell the controller that this epoch is over here.
+    /// Stop the remaining processes, and tell the controller that this node will not write at this epoch again.
     GiveUp,
     /// Open the volume at the record's epoch.
     MountWriter,
-    /// Have the mount of a running reader open the volume at the record's epoch.
+    /// Begin a promotion: have a running reader's mount open the volume for writing at the record's epoch, which fences the old
+    /// writer.
     Seal,
-    /// Make the running reader the writer of the sealed volume.
+    /// Promote the running reader to writer, once its mount has fenced the old writer.
     Promote,
-    /// End the reader, and mount the sealed volume's own files.
+    /// Stop the reader's engine, and serve the files of the volume that its mount has opened for writing.
     Remount,
     /// Open a view of the volume.
     MountReader,

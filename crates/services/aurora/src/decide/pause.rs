@@ -31,7 +31,7 @@ pub struct PauseFacts<'a> {
     pub now: UnixMillis,
 }
 
-/// The cluster with the pauses that are due, if they differ.
+/// The cluster's record after pausing or resuming the members for which that is due. None if nothing changes.
 #[must_use]
 pub fn decide_pauses(facts: &PauseFacts<'_>) -> Option<Cluster> {
     let cluster = facts.cluster;

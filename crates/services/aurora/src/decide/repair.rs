@@ -4,8 +4,9 @@
 //!  {ABCDEF}  --F silent for long, G free-->  {ABCDEF, ABCDEG}  --G filled-->      {ABCDEG}
 //!                                                   |  `------G lost, or F back-->  {ABCDEF}
 //! ```
-//! While there are two sets, writes need four of both and reads three of either, so that completing or rolling back is always
-//! safe (the Aurora paper of 2018, section 4.1). One segment of a group is replaced at a time.
+//! While a protection group has both an old and a new set of segments, writes need four of both and reads three of either, so
+//! that completing or rolling back is always safe (the Aurora paper of 2018, section 4.1). One segment of a group is replaced at
+//! a time.
 
 use quorate_base::NodeId;
 use quorate_rds::clusters::model::{Group, SegmentHealth, SegmentPlace};
@@ -21,8 +22,8 @@ pub struct RepairFacts<'a> {
     pub silent_ms: &'a dyn Fn(&NodeId) -> u64,
     /// A segment's membership and health, as its node reports them.
     pub health: &'a dyn Fn(&SegmentPlace) -> Option<(MembershipEpoch, SegmentHealth)>,
-    /// Whether the writer of the cluster's present epoch says that the second set has caught up, under the group's present
-    /// membership. Only that writer can know: an older writer's records may lie on the first set's quorum alone.
+    /// Whether the writer of the cluster's present epoch says that the set with the replacement segment has caught up, under the
+    /// group's present membership. Only that writer can know: an older writer's records may lie on the old set's quorum alone.
     pub filled: bool,
     /// How long a node may be silent before its segments are rebuilt elsewhere.
     pub replace_after_ms: u64,
@@ -33,16 +34,16 @@ pub struct RepairFacts<'a> {
 pub enum RepairDecision {
     /// No repair is needed.
     Leave,
-    /// Begin to replace a segment: the second set has `by` in its place.
+    /// Begin to replace a segment, by adding a second quorum set that has `by` in its place.
     Replace {
         /// The segment whose node is away.
         away: SegmentPlace,
         /// The segment that is to take its place.
         by: SegmentPlace,
     },
-    /// The incoming segment has caught up: keep only the second set.
+    /// The replacement segment has caught up: keep only the quorum set that includes it.
     Finish,
-    /// Back to the first set: its segment returned, or the incoming one is lost.
+    /// Roll the replacement back, because the original segment has returned, or the new one is lost.
     GoBack,
 }
 

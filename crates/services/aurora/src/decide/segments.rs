@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_base::{NodeId, ZoneName};
 use quorate_rds::clusters::model::SegmentPlace;
 
-/// Zones of a group.
+/// The number of zones that a protection group spans.
 const ZONES: usize = 3;
 /// Segments of a group that must be there for it to take writes.
 const WRITE_QUORUM: usize = 4;

@@ -1,8 +1,8 @@
-//! When a MySQL reader starts a successor, and when its former engine ends.
+//! Decides when a MySQL reader starts a replacement engine on a newer view, and when its old engine stops.
 
 use std::time::Duration;
 
-/// The backoff after a second engine has failed.
+/// The backoff after a reader's replacement engine has failed.
 const RETRY_AFTER: Duration = Duration::from_secs(30);
 /// The minimum time to drain a replaced engine. Gateways that lag behind the catalog may still open connections to the former
 /// engine.
@@ -11,7 +11,7 @@ const DRAIN_MIN: Duration = Duration::from_secs(3);
 /// The inputs for deciding whether a reader starts a replacement engine.
 #[derive(Debug, Clone, Copy)]
 pub struct SuccessorFacts {
-    /// The size of its overlay.
+    /// The size of the reader's locally written pages (its overlay).
     pub overlay_bytes: u64,
     /// The overlay's size when the present engine took over from its predecessor.
     pub first_bytes: u64,
@@ -21,8 +21,8 @@ pub struct SuccessorFacts {
     pub since_failure: Option<Duration>,
 }
 
-/// Whether a reader should start a successor. Recovery alone may fill a small overlay, and the next successor's too. So the
-/// overlay must also have grown.
+/// Whether a reader should start a replacement engine. Recovery alone may fill a small overlay (the locally written pages), and
+/// the next engine's too. So the overlay must also have grown.
 #[must_use]
 pub fn is_successor_due(facts: SuccessorFacts) -> bool {
     facts.overlay_bytes > facts.bytes_max.max(facts.first_bytes + facts.bytes_max / 2)
@@ -32,7 +32,7 @@ pub fn is_successor_due(facts: SuccessorFacts) -> bool {
 /// The observed state of a draining engine, which gets no new connections.
 #[derive(Debug, Clone, Copy)]
 pub struct DrainFacts {
-    /// The time since the catalog named its successor.
+    /// The time since the catalog switched the reader to its replacement engine.
     pub elapsed: Duration,
     /// `aurora_drain_ms`.
     pub drain_time: Duration,
@@ -40,7 +40,7 @@ pub struct DrainFacts {
     pub has_clients: bool,
     /// Whether the engine has stopped replicating from a running writer.
     pub is_stale: bool,
-    /// Whether its overlay may grow further.
+    /// Whether the disk has space for the engine's locally written pages to grow.
     pub has_disk_space: bool,
 }
 

@@ -9,11 +9,11 @@ use std::collections::BTreeSet;
 use quorate_base::{NodeId, UnixMillis};
 use quorate_rds::clusters::model::{Attempt, Cluster, ClusterStatus};
 
-/// Attempts at one copy.
+/// Maximum attempts at one snapshot or restore.
 pub const ATTEMPTS_MAX: u32 = 5;
 /// The linear backoff after a failure, per attempt made.
 pub const RETRY_AFTER_MS: u64 = 1_000;
-/// The timeout for a copy's preconditions.
+/// How long a snapshot or restore may wait for its preconditions.
 pub const READY_WAIT_MS: u64 = 600_000;
 
 /// The observed state of a transfer.

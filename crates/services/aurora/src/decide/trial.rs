@@ -3,8 +3,8 @@
 //! Invariants
 //! - A result counts only while its trial is the running one. So objects deleted after a trial was abandoned raise no alarm.
 //! - Only evidence against the archive fails a trial. Any other obstacle abandons it, and it is repeated.
-//! - A failed trial ends the chain of log that it read. A new base alone would not do: a restore reads each folder of log from its
-//!   first file, so it would meet a damaged file again.
+//! - A failed trial restore ends the chain of log that it read. A new base snapshot alone would not do: a restore reads each
+//!   folder of log from its first file, so it would meet a damaged file again.
 
 use std::collections::BTreeSet;
 
@@ -14,11 +14,11 @@ use quorate_rds::clusters::model::{Attempt, ClusterBackup, ClusterTrial, LogRun,
 use quorate_rds::model::EventCategory;
 use quorate_volume::protocol::{Lsn, PageId};
 
-/// A trial that runs for longer is abandoned.
+/// A trial restore that runs for longer is abandoned.
 pub const TRIAL_MAX_MS: u64 = 24 * 3_600_000;
-/// Time from the start of a trial that did not pass to the start of the next one.
+/// Time from the start of a trial restore that did not pass to the start of the next one.
 pub const REPEAT_AFTER_MS: u64 = 600_000;
-/// Trials in a row without a pass, after which abandoned ones raise an alarm and the normal interval applies again.
+/// Trial restores in a row without a pass, after which abandoned ones raise an alarm and the normal interval applies again.
 pub const MISSES_MAX: u32 = 4;
 
 /// The inputs for scheduling a cluster's trial restores.
@@ -46,7 +46,7 @@ pub struct TrialFacts<'a> {
     pub now: UnixMillis,
 }
 
-/// The next step.
+/// The scheduler's decision about a cluster's trial restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TrialDecision {
     /// A trial is running, or none is due.
@@ -59,12 +59,12 @@ pub enum TrialDecision {
     Begin {
         /// The node that runs it.
         node: NodeId,
-        /// The identifier of its base.
+        /// The identifier of the base snapshot to restore.
         base: String,
     },
 }
 
-/// Decides the next step.
+/// Decides whether to begin, cancel or abandon a trial restore.
 #[must_use]
 pub fn decide_trial(facts: &TrialFacts<'_>) -> TrialDecision {
     let trials = &facts.backup.trials;
@@ -104,7 +104,7 @@ fn choose_node(facts: &TrialFacts<'_>) -> Option<NodeId> {
     Some(able[turn].clone())
 }
 
-/// The base that a restore to the current time would use.
+/// The base snapshot that a restore to the current time would use.
 fn choose_base(facts: &TrialFacts<'_>) -> Option<String> {
     let chain = facts.backup.open_chain()?;
     let usable = |base: &&Base<Lsn>| base.place >= chain.after() && is_trusted(facts.backup, base);
@@ -113,16 +113,16 @@ fn choose_base(facts: &TrialFacts<'_>) -> Option<String> {
     Some(newest.id.clone())
 }
 
-/// Whether a base is newer than the base of the last failed trial. An idle volume's LSN cannot tell them apart.
+/// Whether a base snapshot is newer than that of the last failed trial restore. An idle volume's LSN cannot tell them apart.
 #[must_use]
 pub fn is_trusted(backup: &ClusterBackup, base: &Base<Lsn>) -> bool {
     Some(base.at) > backup.trials.failed_base_at
 }
 
-/// Whether the archive has the log that a trial needs.
+/// Whether the archive has the log that a trial restore needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TrialLog {
-    /// The log is archived, in these runs.
+    /// The log is archived, in these sequences of files.
     Archived(Vec<LogRun>),
     /// The archiver has not come that far.
     NotYet,
@@ -143,7 +143,7 @@ pub fn decide_log(backup: &ClusterBackup, base: Lsn, to: Lsn) -> TrialLog {
     }
 }
 
-/// The pages that a trial found equal.
+/// The pages that a trial restore found equal to the live volume's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Compared {
     /// The LSN at which they were compared.
@@ -156,7 +156,7 @@ pub struct Compared {
     pub next_page: PageId,
 }
 
-/// The result of a trial.
+/// The result of a trial restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TrialOutcome {
     /// The pages are equal.
@@ -167,7 +167,7 @@ pub enum TrialOutcome {
     Abandoned(String),
 }
 
-/// The record after a trial, and the event that reports it.
+/// The backup's record after a trial restore, and the event that reports the result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrialEnd {
     /// The record.
@@ -178,7 +178,7 @@ pub struct TrialEnd {
     pub category: EventCategory,
 }
 
-/// Ends a trial. None if it is not the running one.
+/// Applies a trial restore's outcome to the backup's record. None if that trial is no longer the running one.
 #[must_use]
 pub fn apply_outcome(
     backup: &ClusterBackup,
@@ -246,8 +246,8 @@ fn pass_message(trial: &ClusterTrial, compared: &Compared, took_ms: u64) -> Stri
     )
 }
 
-/// Ends the chain that a trial read, unless it has ended. The archiver gets a new attempt, which begins the next chain without
-/// the pause that follows a failure of its own.
+/// Ends the chain of archived log that a failed trial restore read, unless it has ended. The archiver gets a new attempt, which
+/// begins the next chain without the pause that follows a failure of its own.
 fn restart_chain(backup: &mut ClusterBackup, trial: &ClusterTrial, why: &str, now: UnixMillis) {
     let open = backup.open_chain();
     let was_read = open.is_some_and(|chain| Some(chain.after()) <= trial.image.lsn);

@@ -114,7 +114,7 @@ impl Request<'_> {
             .policies
             .remove(&name)
             .map_or_else(UnixMillis::now, |old| old.created_at);
-        // A table's dimension tracks one target, and a new name replaces the old.
+        // A table's read or write capacity has only one target tracking policy, so a new one replaces the old.
         if target.of.kind.is_throughput() && matches!(rule, Rule::Tracking(_)) {
             target
                 .policies

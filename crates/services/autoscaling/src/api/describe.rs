@@ -104,7 +104,8 @@ impl Request<'_> {
         self.page("ScalingActivities", items)
     }
 
-    /// The items of the targets that the request means. Unless `chosen` is empty, it must have their `field`.
+    /// Lists the response items of the scalable targets that match the request. If `chosen` is not empty, an item's `field` must
+    /// be in it.
     async fn items(
         &self,
         (chosen, field): (&[String], &str),

@@ -1,4 +1,5 @@
-//! The operations of Application Auto Scaling, and DynamoDB's two for the same targets.
+//! The operations of Application Auto Scaling, and DynamoDB's two replica auto scaling operations, which act on the same scalable
+//! targets.
 
 mod changes;
 mod describe;

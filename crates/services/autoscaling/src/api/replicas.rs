@@ -25,7 +25,7 @@ use crate::region::ScalingRegion;
 
 const TRACKING: &str = "TargetTrackingScalingPolicyConfiguration";
 
-/// DynamoDB with those two operations.
+/// The DynamoDB service, extended with `DescribeTableReplicaAutoScaling` and `UpdateTableReplicaAutoScaling`.
 pub struct WithReplicaScaling {
     dynamodb: Arc<dyn Service>,
     regions: Arc<[ScalingRegion]>,

@@ -31,7 +31,8 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// The part of an update that cannot be rolled back. As at AWS, a resource that cannot be deleted leaves the stack.
+    /// An update's cleanup phase, which cannot be rolled back. As at AWS, a resource that cannot be deleted is dropped from the
+    /// stack.
     pub(super) async fn clean_up(&self) -> Result<()> {
         let (mut kept, old): (Vec<_>, _) = self
             .all_resources()?

@@ -1,6 +1,7 @@
-//! Resources that a row of `templates::types` describes.
+//! Creates, updates and deletes the resource types that Quorate implements itself (`templates::types`).
 //!
-//! Invariant: a step is stored before it is sent, and the settings after it has succeeded. So a stack knows what it owns, and what to undo.
+//! Invariant: an API call is recorded before it is sent, and the settings after it has succeeded. So a stack knows what it owns,
+//! and what to undo.
 
 use std::time::{Duration, Instant};
 
@@ -63,7 +64,7 @@ impl Job<'_> {
         resource.wanted = self.settings(own, resource)?;
         if resource.applied.is_null() {
             let creation = own.creation(&resource.identity, &resource.wanted);
-            // A setting without a call fails before anything is created.
+            // Fail before anything is created if a property has no API call that could apply it.
             own.next_step(
                 &resource.identity,
                 &creation.applied,
@@ -248,7 +249,7 @@ impl Job<'_> {
         Ok(Value::Null)
     }
 
-    /// Repeats the step that an earlier job has sent.
+    /// Resends the API call that an interrupted job recorded for this resource, if any.
     async fn resume(&self, own: &ResourceType, resource: &mut Resource) -> Result<()> {
         match resource.sent.clone() {
             Some(step) => self.take_step(own, resource, step).await,

@@ -1,4 +1,4 @@
-//! The ways in which a resource comes to exist, or is skipped.
+//! The resource providers: how each type of stack resource is created, or skipped.
 
 use quorate_templates::types::{Identity, ResourceType};
 use quorate_templates::value::{set, text};
@@ -85,7 +85,7 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// Takes the steps of an update that lose data.
+    /// Applies the destructive parts of a resource's update, which are deferred to the cleanup phase.
     pub(super) async fn finish(&self, resource: &mut Resource) -> Result<()> {
         match Provider::of(&resource.deployed.kind) {
             Provider::Own(own) => Box::pin(self.take_steps(own, resource, true)).await,

@@ -142,7 +142,7 @@ mod tests {
 
     use super::*;
 
-    /// Breaches above 10, in one period, unless `changes` says otherwise.
+    /// A test rule that alarms on one period above 10, with the overrides in `changes`.
     fn rule(changes: &Value) -> Result<Rule, Refusal> {
         let mut settings = json!({
             "Namespace": "Shop", "MetricName": "m", "Statistic": "Sum", "Period": 60,

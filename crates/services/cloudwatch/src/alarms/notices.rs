@@ -1,6 +1,7 @@
 //! A change of an alarm's state, and the delivery of its actions.
 //!
-//! Invariant: a notice is written with the change, and removed after its delivery. So it arrives at least once, whichever gateway dies.
+//! Invariant: a pending notification is committed with the alarm's state change, and removed after its delivery. So it arrives at
+//! least once, whichever gateway dies.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +25,7 @@ const FIRST_PAUSE_MS: u64 = 6_000;
 const ATTEMPTS_MAX: u32 = 7;
 const WAITING_MAX: usize = 2_000;
 
-/// An action that is not carried out yet. Its id sorts by age.
+/// An alarm action that awaits delivery. Its id sorts by age.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Notice {
     alarm: String,
@@ -186,7 +187,7 @@ pub fn subject_of(message: &str) -> Option<String> {
     ))
 }
 
-/// Delivers notices until the future is dropped.
+/// Delivers pending alarm notifications until the future is dropped.
 pub(crate) async fn deliver(region: Arc<WatchRegion>) {
     loop {
         tokio::time::sleep(POLL_EVERY).await;

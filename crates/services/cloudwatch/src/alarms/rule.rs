@@ -146,7 +146,7 @@ mod tests {
 
     use super::*;
 
-    /// The cases of "How alarm state is evaluated when data is missing". A dot keeps the state.
+    /// The cases of "How alarm state is evaluated when data is missing". A dot in the table means that the state does not change.
     #[test]
     fn missing_data_counts_as_in_the_user_guide() {
         for (needed, points, expected) in [

@@ -40,7 +40,7 @@ fn offset_of(zone: &str, now_s: u64) -> Option<Offset> {
     }
 }
 
-/// Whether an alarm of this age still waits. `periods` are newest first.
+/// Whether an alarm of this age is still in its warm-up period. `periods` are newest first.
 pub(super) fn is_warming_up(settings: &Value, age_minutes: u64, periods: &[Option<f64>]) -> bool {
     let warm_up = &settings["WarmUpConfiguration"];
     let is_filled =

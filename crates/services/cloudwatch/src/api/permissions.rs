@@ -11,7 +11,7 @@ use crate::alarms::alarm_name;
 use crate::api::model::Op;
 use crate::api::request::Request;
 
-/// Adds the tags of the need's alarm.
+/// Adds an alarm's tags as condition keys to a required permission on that alarm.
 ///
 /// # Errors
 /// When its record cannot be read.

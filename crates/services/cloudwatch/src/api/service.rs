@@ -163,7 +163,7 @@ impl Api for CloudWatchService {
             return Ok(Output::Json(result));
         }
         let mut elements = to_elements(&result);
-        // Clients look for the result of these two although it is empty, and an envelope without elements has none.
+        // Add a dummy element: clients expect a result element from the tagging operations, and an empty result would be omitted.
         if matches!(parsed.operation, Op::TagResource | Op::UntagResource) {
             elements.push(quorate_wire::xml::Element::new("Tagged"));
         }

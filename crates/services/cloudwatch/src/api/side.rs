@@ -1,5 +1,5 @@
-//! Where CloudWatch is forwarded, metric alarms stay here, because any of them may stop an experiment.
-//! So do the metrics that they can watch.
+//! Which calls stay local when CloudWatch is forwarded: those on metric alarms, which may stop FIS experiments, and on the
+//! metrics that alarms can watch.
 
 use quorate_control::{View, key_of};
 use quorate_wire::service::Side;

@@ -30,7 +30,7 @@ pub struct MetricHistory {
 }
 
 impl MetricHistory {
-    /// The history on these voters.
+    /// Creates a client for the metric history that these voters store.
     #[must_use]
     pub fn new(
         recorder: Recorder,

@@ -1,4 +1,4 @@
-//! The file of one hour, format 1.
+//! The file that holds one hour of metrics, in format 1.
 //!
 //! ```text
 //!   "QMETRIC1" | frame | frame | …      frame: length (4) | checksum (4) | kind (1) | a batch, by postcard and zstd
@@ -165,7 +165,7 @@ impl HourFile {
         Ok((all, is_damaged))
     }
 
-    /// Rewrites the file in buckets, with some more points.
+    /// Compacts the hour's file into buckets of series, merging in the points of `all`.
     pub(super) fn compact(self, mut all: Batch) -> io::Result<()> {
         all.merge(self.read(|_| true)?.0);
         let mut frames: BTreeMap<u8, Batch> = BTreeMap::new();

@@ -17,7 +17,7 @@ const BYTES_MAX: u64 = 1 << 30;
 /// The limits on an hour's file size and on the number of series, beyond which custom metrics are refused.
 const HOUR_BYTES_MAX: u64 = 4 << 20;
 const SERIES_MAX: usize = 50_000;
-/// Points in one answer.
+/// Maximum data points in one response.
 const POINTS_MAX: usize = 500_000;
 /// A later format gets another file extension, so that this release leaves its files alone.
 const ENDING: &str = ".v1";

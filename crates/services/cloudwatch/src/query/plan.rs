@@ -251,7 +251,7 @@ fn in_order(
     Ok(ordered)
 }
 
-/// The values of one run.
+/// The intermediate results of evaluating a plan's metric queries.
 struct Sheet<'a> {
     plan: &'a Plan,
     span_s: Range<u64>,

@@ -237,7 +237,7 @@ mod tests {
         let with_peer = peer(Standing::HeldWithPeer);
         assert!(is_cut_off(Standing::Lapsed, &[SILENT, with_peer]));
         assert!(!is_cut_off(Standing::Held, &[SILENT, with_peer]));
-        // The silent one is dead.
+        // The silent peer is dead, so this node is not the one that is cut off.
         assert!(!is_cut_off(
             Standing::Lapsed,
             &[SILENT, peer(Standing::Held)]

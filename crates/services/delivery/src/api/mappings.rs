@@ -1,4 +1,4 @@
-//! The operations on mappings, and their permissions.
+//! The operations on Lambda event source mappings, and their permissions.
 
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, Stored, Txn};

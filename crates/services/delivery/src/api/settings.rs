@@ -1,4 +1,4 @@
-//! A mapping's settings, in requests and in answers.
+//! A Lambda event source mapping's settings, in requests and in answers.
 
 use std::ops::RangeInclusive;
 

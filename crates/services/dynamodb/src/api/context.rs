@@ -20,7 +20,7 @@ pub(crate) struct Context<'a> {
     pub(crate) operation: &'a str,
     /// The HTTP call, with its headers and its access key.
     pub(crate) call: &'a Call,
-    /// The objects that the caller may import; none if it may import all.
+    /// The S3 objects that the caller may import; none if it may import all.
     pub(crate) scope: Option<&'a Scope>,
     /// The first table whose items the request accesses, for metrics.
     pub(crate) first_table: &'a OnceLock<TableNumber>,
@@ -40,7 +40,7 @@ impl Context<'_> {
             .unwrap_or("localhost")
     }
 
-    /// Whether another service of the gateway calls. A client always sends its host.
+    /// Whether the caller is another service of this gateway. Such a call has neither an access key nor a `Host` header.
     pub(crate) fn is_internal(&self) -> bool {
         self.call.access_key.is_empty() && !self.call.headers.contains_key(http::header::HOST)
     }

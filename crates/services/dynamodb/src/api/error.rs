@@ -86,7 +86,7 @@ impl ApiError {
         ApiError::of(CORAL, "AccessDeniedException", message)
     }
 
-    /// `ThrottlingException`: a maximum that was set for a table on demand.
+    /// `ThrottlingException`: an on-demand table has exceeded its configured maximum throughput.
     pub(crate) fn throttling(message: impl Into<String>) -> ApiError {
         ApiError::of(CORAL, "ThrottlingException", message)
     }

@@ -15,7 +15,7 @@ use crate::routing::{Destination, PartitionCalls};
 const FRESH_FOR: Duration = Duration::from_secs(1);
 /// The timeout for one table's partitions. One that has not replied keeps its last statistics.
 const ASK_TIMEOUT: Duration = Duration::from_millis(250);
-/// Tables whose figures are kept; beyond, the stale ones are forgotten.
+/// Maximum tables with cached statistics. Beyond it, stale entries are evicted.
 const TABLES_MAX: usize = 1_000;
 
 /// The API's source of tables' item counts and sizes.
@@ -57,7 +57,7 @@ struct Counted {
     bytes: u64,
 }
 
-/// The last answers of a table's partitions.
+/// The cached item counts and sizes of a table's partitions.
 #[derive(Debug)]
 struct Held {
     asked_at: Instant,

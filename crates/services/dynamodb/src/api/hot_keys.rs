@@ -103,7 +103,7 @@ impl KeyCounts {
     }
 }
 
-/// The counts of one region since they were last taken.
+/// One region's per-key counts for Contributor Insights, since they were last collected.
 #[derive(Debug, Default)]
 pub struct HotKeys(Mutex<HashMap<(TableNumber, IndexNumber, Ranking), KeyCounts>>);
 

@@ -10,7 +10,7 @@ use crate::api::response::seconds;
 use crate::model::{TableRecord, TableStatus};
 
 impl Context<'_> {
-    /// Refuses access to the items of a table, or of its backup, while its key is locked.
+    /// Refuses access to the items of a table, or of its backup, while its KMS key is not enabled.
     pub(crate) fn require_key(&self, table: &TableRecord) -> Result<(), ApiError> {
         Ok(require_usable(
             self.catalog().view(),
@@ -18,7 +18,7 @@ impl Context<'_> {
         )?)
     }
 
-    /// Changes a `TableDescription` to that of an inaccessible table, if its key is locked.
+    /// Changes a `TableDescription` to that of an inaccessible table, if its KMS key is not enabled.
     pub(crate) fn show_key_lock(
         &self,
         table: &TableRecord,

@@ -1,4 +1,4 @@
-//! The metrics of `AWS/DynamoDB` that follow from the catalog. Every gateway sets them, and they count once.
+//! The `AWS/DynamoDB` gauges that are derived from the catalog. Every gateway reports them, and the duplicates count once.
 
 use quorate_control::{CatalogError, View};
 use quorate_metrics::{Recorder, Subject, Summary};

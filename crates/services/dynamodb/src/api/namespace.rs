@@ -9,7 +9,8 @@ use sha2::{Digest, Sha256};
 use crate::api::constraints::is_table_name;
 use crate::api::error::ApiError;
 
-/// The start of the stored names of a key's tables. Real keys have none: policies and the console need the stored names.
+/// The prefix of an access key's table names in test mode. Registered keys have none: policies and the console need the stored
+/// names.
 #[must_use]
 pub fn table_prefix(access_key: &str) -> Option<String> {
     let is_made_up = !access_key.is_empty()
@@ -18,7 +19,7 @@ pub fn table_prefix(access_key: &str) -> Option<String> {
     is_made_up.then(|| format!("k{}_", hex::encode(&Sha256::digest(access_key)[..8])))
 }
 
-/// A key's prefix.
+/// The prefix of one access key's table names, in test mode.
 pub(super) struct Namespace(pub(super) String);
 
 impl Namespace {

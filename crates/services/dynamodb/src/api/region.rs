@@ -20,7 +20,7 @@ pub struct DynamoDbRegion {
     pub calls: Arc<PartitionCalls>,
     /// Its links to other regions.
     pub links: Arc<Links>,
-    /// How much its tables hold.
+    /// The source of its tables' item counts and sizes.
     pub figures: Arc<dyn TableFigures>,
     /// The throttling state of its tables.
     pub limits: Limits,
@@ -28,9 +28,9 @@ pub struct DynamoDbRegion {
     pub usage: Arc<Usage>,
     /// Whether auto scaling manages the write capacity of a table, or of its index with this name.
     pub scales_writes: fn(&View, &str, Option<&str>) -> bool,
-    /// Tells why the feed with this source cannot deliver. None where Kinesis is not forwarded.
+    /// Returns why delivery from this internal stream to Kinesis fails. None if no Kinesis endpoint is configured for forwarding.
     pub kinesis_failure: Option<fn(&View, &str) -> Option<String>>,
-    /// Whether each made-up access key has tables of its own.
+    /// Whether each unregistered (test mode) access key has tables of its own.
     pub tables_per_key: bool,
     /// In test mode no throughput is enforced, and table changes complete before the response.
     pub is_for_tests: bool,

@@ -181,7 +181,8 @@ fn respond(
     response
 }
 
-/// The front door's status and code as DynamoDB gives them: it has its own names, and 400 for every signature.
+/// Maps a gateway error to DynamoDB's HTTP status and error code. DynamoDB has its own code names, and returns 400 for every
+/// signature error.
 fn refusal(error: &FrontDoorError) -> (StatusCode, &'static str) {
     let code = match error.code {
         "MissingAuthenticationToken" => "MissingAuthenticationTokenException",

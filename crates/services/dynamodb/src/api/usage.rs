@@ -1,4 +1,5 @@
-//! The metrics of `AWS/DynamoDB` that a gateway counts. Requests use numbers only: names are looked up once a minute.
+//! The metrics of `AWS/DynamoDB` that a gateway counts. The request path records only table and index numbers: their names are
+//! looked up once a minute.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex};
@@ -29,7 +30,7 @@ pub(super) enum Of {
     /// A global index, or the table itself.
     Index(TableNumber, IndexNumber),
     Operation(TableNumber, &'static str),
-    /// A stream, identified by its table and its tap's id.
+    /// A stream, identified by its table and its id as a change consumer (tap).
     Stream(TableNumber, u64),
 }
 

@@ -1,8 +1,8 @@
-//! The next step of a backup: a base, a file of its log, the removal of what is too old.
+//! Advances a backup: takes a base backup, archives its change log, or removes expired objects.
 //!
 //! Invariants
 //! - Partitions release changes only after the catalog says that the archive has them.
-//! - A base is usable only together with the log up to its end.
+//! - A base backup is usable only together with the log up to its end.
 //! - An object is removed only after the catalog has ceased to count on it.
 
 use std::ops::Range;
@@ -26,7 +26,7 @@ use crate::routing::{Destination, RouteError};
 /// The size limit of one file of a base backup. A node's disk needs this much free space.
 const FILE_BYTES_MAX: u64 = 256 << 20;
 
-/// Takes the next step, and notes in the record why it failed.
+/// Runs a backup's next archiving or cleanup step, and stores any error in its record.
 pub(super) async fn step(site: &Site, id: &str) -> Result<(), JobError> {
     // Confirm ownership of the archive before reading the record. A region restored from a copy ends this backup first, or it
     // would continue another history's log.
@@ -195,7 +195,7 @@ impl Archiver<'_> {
         Ok(base)
     }
 
-    /// Archives all changes up to now, and tells how far each partition was.
+    /// Archives all changes up to now, and returns the extent of each partition's change log.
     async fn extend_log(&self, chain: &mut Chain) -> Result<Vec<Extent>, JobError> {
         let site = self.site;
         let backup = self.backup();
@@ -277,7 +277,8 @@ impl Archiver<'_> {
         self.site.calls.repeat(&to, Op::Changes(op)).await
     }
 
-    /// Writes the chain down, unless another job has changed it. Requests may have changed the rest of the record.
+    /// Stores the backup's list of base backups and log files in the catalog, unless another job has changed it. Requests may
+    /// have changed the rest of the record.
     async fn note(&mut self, chain: &Chain) -> Result<(), JobError> {
         let before = self.backup().chain.clone();
         let read = self.site.catalog.read::<Backup>(&self.stored.id).await?;

@@ -1,4 +1,4 @@
-//! Why a job did not come to its end.
+//! The errors of backup, restore, export and import jobs.
 
 use quorate_archive::ArchiveError;
 use quorate_control::CatalogError;

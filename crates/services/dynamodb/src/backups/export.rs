@@ -70,7 +70,7 @@ struct Files<'a> {
     /// The present file, and how many lines it has.
     lines: Vec<u8>,
     count: u64,
-    /// The manifest's line for each file before.
+    /// The manifest line of each file that has already been written.
     listed: Vec<String>,
     tally: Tally,
 }

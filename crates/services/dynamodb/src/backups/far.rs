@@ -15,9 +15,9 @@ use quorate_region::transport::Router;
 use crate::model::{Backup, TableRecord};
 use crate::routing::PartitionCalls;
 
-/// A backup's id; the answer is the [`Backup`], if there is one.
+/// The RPC that takes a backup's id, and returns the [`Backup`] if it exists.
 pub(crate) const BACKUP: &str = "dynamodb.backup";
-/// A table's name; the answer is its [`Recovery`], if there is such a table.
+/// The RPC that takes a table's name, and returns its [`Recovery`] if the table exists.
 pub(crate) const RECOVERY: &str = "dynamodb.recovery";
 
 #[derive(Serialize, Deserialize)]

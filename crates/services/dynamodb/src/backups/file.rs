@@ -1,4 +1,4 @@
-//! A file of a backup: changes, or items as the changes that make them.
+//! The backup file format: a sequence of item changes. A base backup stores each item as the change that creates it.
 //!
 //! ```text
 //!   zstd of   "quorate-table-changes 1\n"   frame (where the log ends with this file)   frames (changes)
@@ -59,7 +59,7 @@ pub(super) struct FileReader {
 }
 
 impl FileReader {
-    /// Fetches a backup file from this region's archive, or from a neighbour's.
+    /// Fetches a backup file from this region's archive, or from a linked region's.
     pub(super) async fn fetch(
         site: &Site,
         far: Option<&Neighbour>,

@@ -1,4 +1,4 @@
-//! Fills a table that is being created: gathers its items, and chooses their way to the nodes.
+//! Fills a table that is being created: gathers its items, then bulk-loads them or writes them through the Raft logs.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::model::spec::spec_of;
 use crate::model::{IndexNumber, PartitionRecord, PartitionState, TableRecord};
 use crate::routing::RouteError;
 
-/// How long partitions may take to serve before the job begins anew.
+/// The timeout for a new table's partitions to start serving. After it the job restarts.
 const SERVING_WAIT: Duration = Duration::from_secs(120);
 
 type Partitions = Vec<Stored<PartitionRecord>>;

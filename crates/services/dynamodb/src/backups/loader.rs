@@ -1,4 +1,4 @@
-//! Fills a table through its partitions' logs, in batches, while they split and elect.
+//! Fills a table through its partitions' Raft logs, in batches that are retried across splits and elections.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -58,7 +58,7 @@ fn next_batch(items: &mut Seeds) -> Result<Option<Vec<WriteOp>>, JobError> {
     Ok((!batch.is_empty()).then_some(batch))
 }
 
-/// Sends each partition its writes. Says why some of them still wait.
+/// Sends each partition its writes. Those to retry stay in `waiting`, and the reason is returned.
 async fn send(
     site: &Site,
     table: &Stored<TableRecord>,

@@ -1,7 +1,7 @@
-//! Backups of tables, restores, exports, imports and the seeds of new indexes (`docs/design/dynamodb-backups.md`).
+//! Backups of tables, restores, exports, imports and bulk loads (seeds) of new GSIs (`docs/design/dynamodb-backups.md`).
 //!
-//! The node whose voter leads the catalog does them. Each job can be begun anew at any step, also beside one that still runs on
-//! an earlier leader. Must not know what a request looked like.
+//! These jobs run on the catalog's leader. Each job can be begun anew at any step, also beside one that still runs on an earlier
+//! leader. Must not know what a request looked like.
 
 mod archiver;
 mod error;

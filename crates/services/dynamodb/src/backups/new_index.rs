@@ -1,4 +1,4 @@
-//! Seeds a global index that is added to a table while clients write. The table's outboxes keep those writes for afterwards.
+//! Bulk-loads (seeds) a GSI that is added while clients write. Those writes queue in the table's outboxes until the load is done.
 
 use quorate_base::NodeId;
 use quorate_control::{NodeRecord, Stored};
@@ -11,7 +11,7 @@ use crate::messages::{Answer, Op};
 use crate::model::{IndexFill, IndexNumber, PartitionRecord, TableRecord};
 use crate::routing::{Destination, RouteError};
 
-/// Seeds the index, or leaves it to a backfill through the logs.
+/// Bulk-loads a new GSI, or falls back to a backfill through the Raft logs.
 pub(super) async fn step(site: &Site, name: &str, index: IndexNumber) -> Result<(), JobError> {
     let table = site.catalog.read::<TableRecord>(name).await?;
     let Some(table) = table.filter(|table| table.record.awaits_seeds_of(index)) else {
@@ -32,7 +32,7 @@ pub(super) async fn step(site: &Site, name: &str, index: IndexNumber) -> Result<
     seeding::forget_successors(site, &mut partitions_of(site, &table.record, index).await?).await
 }
 
-/// Bulk-loads the index from seeds. False if it should be backfilled through the logs instead.
+/// Bulk-loads the index into new partitions. False if it should be backfilled through the logs instead.
 async fn seed(
     site: &Site,
     table: &Stored<TableRecord>,
@@ -55,7 +55,7 @@ async fn seed(
     Ok(true)
 }
 
-/// Reads the whole table. Returns the index's seeds, and the table's size.
+/// Scans the whole table. Returns the GSI's rows for the bulk load (seeds), and the table's size.
 async fn gather(
     site: &Site,
     table: &Stored<TableRecord>,

@@ -102,7 +102,7 @@ impl<'a> BackupReader<'a> {
         self.hand_over(each).await
     }
 
-    /// Hands over the items of a base's file that the log does not name.
+    /// Emits the items of a base backup's file that the change log does not mention.
     async fn unchanged(
         &self,
         mut file: FileReader,
@@ -135,7 +135,8 @@ impl<'a> BackupReader<'a> {
         self.hand_over(each).await
     }
 
-    /// Reads the log from the base for `from` on, up to the end of that base and past the target time. Returns the base.
+    /// Reads the change log, starting at the base backup chosen for `from`, until past both that backup's end and the target
+    /// time. Returns the base backup.
     async fn read_log(
         &self,
         from: UnixMillis,

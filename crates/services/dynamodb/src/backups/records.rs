@@ -1,4 +1,4 @@
-//! Changes of a backup's record that both requests and jobs make.
+//! Updates of a backup's record, shared by API handlers and background jobs.
 
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, CatalogError, Stored, Txn, View};

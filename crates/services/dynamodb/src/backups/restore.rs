@@ -17,7 +17,7 @@ const ATTEMPTS_MAX: u32 = 6;
 /// The delay between attempts: the archive's file system may be recovering.
 const ATTEMPT_PAUSE: Duration = Duration::from_secs(5);
 
-/// Lets the table become active, or gives the restore up. A transient error is left to the job's next step.
+/// Restores the table so that it can become active, or abandons the restore. After a transient error the job runs again.
 pub(super) async fn restore(site: &Site, name: &str) -> Result<(), JobError> {
     let Some(table) = site.catalog.read::<TableRecord>(name).await? else {
         return Ok(());
@@ -41,7 +41,7 @@ pub(super) async fn restore(site: &Site, name: &str) -> Result<(), JobError> {
     }
 }
 
-/// Deletes the table, and keeps the reason.
+/// Abandons a restore: deletes its table, and records the reason.
 async fn give_up(
     site: &Site,
     name: &str,
@@ -103,7 +103,7 @@ async fn attempt(
     filled
 }
 
-/// Ends the filling of a table that gets its stream and its continuous backup back.
+/// Finishes a disaster recovery restore, and re-enables the table's stream and continuous backup.
 async fn resume(
     site: &Site,
     name: &str,

@@ -34,7 +34,7 @@ const ANSWER_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Job {
-    /// A continuous backup that has its first base.
+    /// Archives the change log of a continuous backup that already has a base backup.
     Log(String),
     /// Any other step of a backup that captures its table's changes.
     Backup(String),
@@ -46,7 +46,7 @@ enum Job {
     Index(String, IndexNumber),
 }
 
-/// One step of a job. It ends when this is dropped.
+/// One run of a background job, which is cancelled when this is dropped.
 struct Step {
     began: Instant,
     task: JoinHandle<()>,
@@ -99,7 +99,8 @@ impl Job {
     }
 }
 
-/// Whether an earlier leader says that it still runs a fill. One that does not answer is overtaken, which is safe.
+/// Whether a former catalog leader reports that it still runs this load job. If it does not answer, this node takes over, which
+/// is safe.
 async fn runs_elsewhere(site: &Site, fill: &String) -> Result<bool, CatalogError> {
     tracing::debug!(fill, "the voters are asked whether one runs a job");
     let nodes = site.catalog.view().list::<NodeRecord>()?.into_iter();
@@ -209,7 +210,7 @@ pub fn run_backups(voter: Arc<Replica>, site: Site) -> Boxed<'static, ()> {
     })
 }
 
-/// Ends the steps of jobs that are over, and begins others: first of the job that has waited longest.
+/// Cancels the jobs that are no longer due, and starts due ones, the longest-waiting first.
 fn begin_steps(site: &Arc<Site>, mut due: Vec<Job>, steps: &mut BTreeMap<Job, Step>) {
     steps.retain(|job, _| due.contains(job));
     due.retain(|job| {

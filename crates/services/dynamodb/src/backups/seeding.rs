@@ -1,11 +1,12 @@
-//! Bulk-loads a large table or index, bypassing its partitions' Raft logs: new partitions are made from seeds, and take the place
-//! of the empty ones.
+//! Bulk-loads a large table or index, bypassing its partitions' Raft logs: new partitions are built from prepared contents
+//! (seeds), and replace the empty ones.
 //!
 //! Invariants
 //! - Each attempt has a table number of its own, so the rows of two attempts never meet.
-//! - Nodes keep a seed while a partition's record names it as a successor. A later attempt names others, which also makes the
-//!   earlier one's swap fail.
-//! - The swap is one transaction, made when a quorum of every successor's replicas has its seed on disk.
+//! - Nodes keep bulk-loaded data (a seed) while a partition's record names it as a successor. A later attempt names others, which
+//!   also makes the earlier one's swap fail.
+//! - The swap to the new partitions is one transaction, made when a quorum of every successor's replicas has its bulk-loaded data
+//!   on disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -30,15 +31,17 @@ use crate::routing::RouteError;
 const PART_WAIT: Duration = Duration::from_secs(30);
 /// The most partitions that a bulk load creates, which bounds its catalog transaction. Oversized ones split afterwards.
 const SUCCESSORS_MAX: u64 = 256;
-/// The minimum size for a bulk load. A smaller table goes through the Raft log, as each seed costs its nodes a flush and a file.
+/// The minimum size for a bulk load. A smaller table goes through the Raft log, as each bulk-loaded partition costs its nodes a
+/// flush and a file.
 const SEEDED_BYTES_MIN: u64 = 8 << 20;
 
 /// The target of a bulk load.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Goal {
-    /// A table that is being created, with its indexes. It takes the attempt's number.
+    /// A table that is being created, with its indexes. It takes the table number that was allocated for this load attempt.
     Table,
-    /// An index that is added to a table. Only its rows are stored under the attempt's number.
+    /// An index that is added to a table. Only its rows are stored under the table number that was allocated for this load
+    /// attempt.
     Index(IndexNumber),
 }
 
@@ -50,7 +53,7 @@ impl Goal {
         }
     }
 
-    /// Changes the table's record for the swap. False if it no longer waits for these seeds.
+    /// Updates the table's record for the swap to the bulk-loaded partitions. False if the table no longer waits for this load.
     fn reach(self, table: &mut TableRecord, number: TableNumber) -> bool {
         match self {
             Goal::Table => {
@@ -118,7 +121,7 @@ pub(super) async fn seed(
     swap(site, table, (goal, number), &partitions, &successors).await
 }
 
-/// Tries a change once more if the catalog had no leader. Otherwise an election would cost all seeds that were sent.
+/// Retries a catalog write once if the catalog had no leader. Otherwise an election would waste the whole bulk load.
 async fn across_election<T, F>(change: impl Fn() -> F) -> Result<T, CatalogError>
 where
     F: Future<Output = Result<T, CatalogError>>,
@@ -129,7 +132,7 @@ where
     }
 }
 
-/// Takes numbers from the region's counter.
+/// Allocates table or partition numbers from the region's counter.
 async fn draw<T>(site: &Site, take: impl Fn(&mut IdCounter) -> T) -> Result<T, JobError> {
     let taken = std::sync::Mutex::new(None);
     let change = |counter: &mut IdCounter| {
@@ -143,7 +146,7 @@ async fn draw<T>(site: &Site, take: impl Fn(&mut IdCounter) -> T) -> Result<T, J
         .ok_or(JobError::Overtaken)
 }
 
-/// Cuts a range of a table of `bytes` into pieces that can grow by a third before they split.
+/// Divides a hash range into partitions that can grow by a third before they split. `bytes` is the whole table's size.
 fn cut(range: HashRange, bytes: u64, split_bytes: u64) -> Vec<HashRange> {
     let width = u128::from(range.last - range.first) + 1;
     let of_table = (bytes + bytes / 3).div_ceil(split_bytes);
@@ -156,7 +159,7 @@ fn cut(range: HashRange, bytes: u64, split_bytes: u64) -> Vec<HashRange> {
     (0..count).map(piece).collect()
 }
 
-/// Has the nodes remove the seeds of an earlier attempt.
+/// Has the nodes remove the bulk-loaded data of an earlier attempt.
 pub(super) async fn forget_successors(
     site: &Site,
     partitions: &mut [Stored<PartitionRecord>],
@@ -236,7 +239,7 @@ async fn swap(
 
 struct Sender<'a> {
     site: &'a Site,
-    /// Nodes that have missed a part, and why.
+    /// The nodes that missed part of the bulk load, each with its error.
     left_out: BTreeMap<NodeId, String>,
 }
 

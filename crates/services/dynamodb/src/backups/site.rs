@@ -21,7 +21,7 @@ pub struct Site {
     pub(crate) fills: watch::Sender<Vec<String>>,
     /// A folder for temporary files. It is emptied at each start.
     pub(crate) scratch: PathBuf,
-    /// The time between two full copies of a table that changes.
+    /// The interval between base backups of a table that receives writes.
     pub(crate) base_every: Duration,
     /// The size from which a partition is split.
     pub(crate) split_bytes: u64,

@@ -9,7 +9,7 @@ use quorate_base::{NodeId, ZoneName};
 
 use crate::model::{HomeId, PartitionRecord, Throughput};
 
-/// Replicas of a partition.
+/// The most replicas of a partition.
 const REPLICAS_MAX: usize = 3;
 /// Read units per second that one partition serves, according to AWS.
 const PARTITION_READ: u64 = 3_000;
@@ -35,7 +35,7 @@ pub fn partition_count(throughput: &Throughput) -> u32 {
     u32::try_from(count.clamp(1, PARTITIONS_MAX)).expect("the most fits")
 }
 
-/// The nodes that are alive, and what they have already.
+/// Chooses nodes for replicas, from the live nodes and their current load.
 #[derive(Debug, Clone, Default)]
 pub struct Placement {
     nodes: BTreeMap<NodeId, Load>,
@@ -80,7 +80,7 @@ impl Placement {
         self
     }
 
-    /// The folders of these nodes, as far as they are known.
+    /// The data folder ids of these nodes, where known.
     pub(crate) fn homes_of(&self, nodes: &[NodeId]) -> BTreeMap<NodeId, HomeId> {
         let homes = nodes.iter().filter_map(|node| {
             let home = self.homes.get(node)?;

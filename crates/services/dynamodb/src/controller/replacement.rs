@@ -1,7 +1,7 @@
 //! Chooses a new node for a replica whose node stays down, or has lost its data. Pure.
 //!
 //! Invariants
-//! - A partition has one move at a time, none while it splits, and none that its other replicas could not agree on.
+//! - A partition has one replica move at a time, none while it splits, and none unless its other replicas have a quorum.
 //! - A replica goes to another node of its zone; where that has none, to a zone that holds no other replica. Where there is
 //!   neither it stays where it is, and the partition has a replica less until the node is back.
 
@@ -12,10 +12,10 @@ use quorate_base::NodeId;
 use crate::controller::placement::Placement;
 use crate::model::{HomeId, Move, MoveStage, PartitionRecord, PartitionState};
 
-/// Moves of a region that are under way at a time: each is a copy of a partition over the network.
+/// The most concurrent replica moves in a region. Each copies a partition over the network.
 pub(crate) const MOVES_MAX: usize = 16;
 
-/// Whether a node is there.
+/// A node's liveness.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Presence {
     /// The node renews its session.
@@ -173,7 +173,7 @@ mod tests {
         format!("us-east-1{name}").parse().unwrap()
     }
 
-    /// Nodes with their folders, and whether they are there.
+    /// Builds test nodes from their names, liveness and data folder ids.
     fn nodes(seen: &[(&str, Presence, u64)]) -> Nodes {
         let seen = seen.iter().map(|(name, presence, home)| {
             let presence = *presence;
@@ -221,7 +221,7 @@ mod tests {
     const THREE: [(&str, Presence, u64); 3] =
         [("a-1", Here, 1), ("b-1", Here, 2), ("c-1", Here, 3)];
 
-    /// The three nodes, one of them changed, and others.
+    /// The three default test nodes with one of them changed, plus any further nodes.
     fn with(
         changed: (&'static str, Presence, u64),
         more: &[(&'static str, Presence, u64)],

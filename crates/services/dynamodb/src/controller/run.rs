@@ -36,7 +36,8 @@ pub struct TableController {
     tables: Mirror<TableRecord>,
     partitions: Mirror<PartitionRecord>,
     homes: Mirror<NodeHome>,
-    /// The nodes at the last poll, when nothing was due: nothing is until something changes. None after a decision.
+    /// The nodes' states at the last poll, if it found no work. Polls are then skipped until something changes. None after a
+    /// decision.
     settled: Option<Nodes>,
 }
 
@@ -64,7 +65,7 @@ impl TableController {
         Placement::new(&placeable(nodes), all).with_homes(homes(nodes))
     }
 
-    /// The nodes' states. One that is to leave the region counts as gone already: its replicas go elsewhere while it serves.
+    /// The nodes' states. A node that is leaving the region already counts as gone, so its replicas move while it still serves.
     fn nodes(&self, roster: &Roster) -> Nodes {
         let presence = |node: &NodeId, alive: bool| match alive {
             _ if roster.leaves(node) => Presence::Gone,
@@ -81,7 +82,8 @@ impl TableController {
         seen.collect()
     }
 
-    /// The next step of each table. New partitions get their numbers from one counter, so that one table at a time gets some.
+    /// Plans each table's next lifecycle change. Only one table at a time gets new partitions, because their numbers come from
+    /// one counter.
     fn plan_tables<'t>(
         &self,
         view: &View,
@@ -110,7 +112,7 @@ impl TableController {
         Ok(())
     }
 
-    /// Forgets the streams whose last records have grown too old, and those of the tables that were deleted first.
+    /// Plans the removal of streams that are past retention, and of the oldest deleted tables' streams beyond the limit.
     fn plan_streams(&self) -> Vec<Plan> {
         let before = UnixMillis(
             UnixMillis::now()
@@ -145,7 +147,7 @@ impl TableController {
         self.tables.iter().filter_map(plan).collect()
     }
 
-    /// The replicas that are to be put elsewhere, or refilled.
+    /// Plans the replicas to move to another node, or to rebuild in place.
     fn plan_moves(&self, nodes: &Nodes, placement: &mut Placement, plans: &mut Vec<Plan>) {
         let partitions = || self.partitions.iter();
         let mut under_way = partitions().filter(|p| p.record.moving.is_some()).count();

@@ -1,4 +1,4 @@
-//! The next step of a table's life.
+//! Decides the next step of a table's lifecycle.
 //!
 //! ```text
 //! CREATING --place--> (partitions Creating) --all serve--> ACTIVE <--> UPDATING
@@ -105,8 +105,8 @@ impl TableDecision {
     }
 }
 
-/// Decides the next step of a table: `partitions` are all of this table's and of its indexes', `placement` the nodes
-/// that are alive, with what they have.
+/// Decides the next step of a table: `partitions` are all of this table's and of its indexes', `placement` the live nodes with
+/// their load.
 #[must_use]
 pub fn decide_table(
     table: &Stored<TableRecord>,
@@ -135,7 +135,7 @@ pub fn decide_table(
     }
 }
 
-/// A decision that is being made.
+/// The working state while one table's next changes are decided.
 struct Step<'a> {
     table: &'a Stored<TableRecord>,
     partitions: &'a [Stored<PartitionRecord>],
@@ -223,8 +223,7 @@ impl Step<'_> {
         self.switch_ttl(now);
     }
 
-    /// One step of an index that is being added. Whether the table is still busy with it: a table serves as before
-    /// while an index is being filled.
+    /// Advances the creation of a GSI. Returns whether the table must stay `UPDATING`, which it need not during the backfill.
     fn fill(&mut self, at: usize, index: &GlobalIndex) -> bool {
         if !self.serves_or_place(index.number, &index.throughput) {
             return true;
@@ -255,7 +254,7 @@ impl Step<'_> {
         of_index(self.partitions, index).next().is_some()
     }
 
-    /// Whether all partitions of the table or the index serve. Places them where there are none.
+    /// Whether all partitions of the table or the index serve. Creates them if none exist.
     fn serves_or_place(&mut self, index: IndexNumber, throughput: &Throughput) -> bool {
         if self.has_partitions(index) {
             let mut all = of_index(self.partitions, index);

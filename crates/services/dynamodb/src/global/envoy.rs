@@ -18,7 +18,7 @@ use crate::model::{Global, TableRecord};
 
 /// The longest interval between checks of the catalog's leadership.
 const POLL_EVERY: Duration = Duration::from_millis(500);
-/// Pause between two rounds while nothing changes, and while a member comes or goes.
+/// The intervals between gossip rounds: when idle, and while a region joins or leaves the global table.
 const ROUND_EVERY: Duration = Duration::from_secs(3);
 const ROUND_SOON: Duration = Duration::from_millis(200);
 
@@ -85,7 +85,7 @@ impl TableEnvoy {
                 .as_ref()
                 .is_ok_and(|global| global.group.is_changing());
             let news = async { while self.known() == before && wakeup.changed().await.is_ok() {} };
-            // Either way the next round is due.
+            // The next gossip round is due after either a wakeup or the timeout.
             let _ = timeout(if is_changing { ROUND_SOON } else { ROUND_EVERY }, news).await;
         }
     }

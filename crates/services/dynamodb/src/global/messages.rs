@@ -9,11 +9,11 @@ use quorate_dynamo_store::MemberId;
 
 use crate::model::{Global, TableRecord};
 
-/// A table's name, answered with [`Polled`].
+/// The RPC that takes a table's name, and returns [`Polled`].
 pub(crate) const POLL: &str = "dynamodb.global.look";
-/// [`Visit`], answered with [`Visited`].
+/// The gossip RPC: takes a [`Visit`], and returns [`Visited`].
 pub(super) const VISIT: &str = "dynamodb.global.visit";
-/// An [`Address`] and an `Ask`, answered with a `Reply`.
+/// The RPC to a table's replica in another region: takes an [`Address`] and an `Ask`, and returns a `Reply`.
 pub(super) const ASK: &str = "dynamodb.global.ask";
 
 /// The facts that `UpdateTable` needs from a region before it adds or deletes a replica there.
@@ -38,7 +38,7 @@ pub(super) type Visit = (Address, AsJson<TableRecord>);
 /// The reply to a gossip request. None if the region does not have that replica.
 pub(super) type Visited = Option<(AsJson<Global>, Option<Standing>)>;
 
-/// A record as the catalog has it. Records leave out empty fields, which the calls' own encoding cannot do.
+/// Sends a catalog record as JSON. Records omit empty fields, which the RPC encoding does not support.
 pub(super) struct AsJson<T>(pub(super) T);
 
 impl<T: Serialize> Serialize for AsJson<T> {

@@ -1,6 +1,6 @@
 //! Global tables on real nodes: `quorate-dynamo-global` over the catalog, the links and the routing table.
 //!
-//! A partition's side of it is in `host::seat`.
+//! A partition leader's part in global table replication is in `host::seat`.
 
 mod envoy;
 mod messages;

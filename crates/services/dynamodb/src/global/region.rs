@@ -53,7 +53,7 @@ impl Region {
         })
     }
 
-    /// Asks a peer of a table.
+    /// Sends a request to a global table's replica in another region.
     pub(crate) async fn ask(&self, name: &str, to: MemberId, ask: &Ask) -> Result<Reply, Trouble> {
         let route = self.table(name)?.route;
         let (region, address) = route

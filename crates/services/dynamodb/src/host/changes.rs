@@ -73,7 +73,7 @@ impl Replica {
         }
     }
 
-    /// Makes many writes, each by itself.
+    /// Executes a batch of independent writes that fill a new table.
     pub(super) async fn load(self: &Arc<Self>, writes: &[WriteOp]) -> Result<Answer, Refusal> {
         self.lead().await?;
         let written = join_all(writes.iter().map(|write| self.write(write, false))).await;
@@ -88,8 +88,8 @@ impl Replica {
     }
 }
 
-/// The next effect that reconciles a partition's change log with its table: new taps, or trimming of old changes. None if nothing
-/// is due.
+/// The next Raft command that reconciles a partition's change log with its table: an update of the change consumers (taps), or
+/// trimming of old changes. None if nothing is due.
 pub(super) fn upkeep(
     partition: &Partition,
     table: &TableTaps,

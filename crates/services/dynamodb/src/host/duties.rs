@@ -1,8 +1,8 @@
 //! A partition leader's background tasks: report that it serves, feed GSIs, split, resolve abandoned transactions, and delete
 //! items by TTL.
 //!
-//! Each duty is one step that can be repeated, and at most one task a partition does them: a leader that was replaced in
-//! the middle finds its commands refused, and the next one begins again from the partition's state.
+//! Each background job (duty) is idempotent, and at most one task per partition runs them: a leader that was replaced in the
+//! middle finds its commands refused, and the next one begins again from the partition's state.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -35,13 +35,13 @@ use crate::routing::{PartitionCalls, RouteError};
 
 /// The interval between TTL sweeps of one partition.
 const EXPIRY_EVERY: Duration = Duration::from_secs(5);
-/// Expired items removed before other duties have their turn.
+/// The most expired items that one TTL sweep deletes before other background work runs.
 const EXPIRED_MAX: usize = 500;
-/// How long an index comparison stays valid if earlier commands may not all have been applied.
+/// How long a check of a partition's index definitions is cached, if the leader may not have applied all earlier commands.
 const DESCRIBED_FOR: Duration = Duration::from_secs(2);
-/// Items put into the outbox by one command of a backfill.
+/// The number of items that one backfill command queues for the GSI.
 const BACKFILL_ITEMS: u32 = 200;
-/// Entries of the outbox above which a backfill waits.
+/// A backfill pauses while the queue of GSI updates (outbox) is longer than this.
 const BACKFILL_OUTBOX_MAX: u64 = 2_000;
 
 /// Why a background task failed. It is retried at the next poll.
@@ -73,7 +73,7 @@ pub(crate) struct Reach {
     /// This node.
     pub(crate) own: NodeId,
     pub(crate) catalog: Catalog,
-    /// Other partitions, wherever they are.
+    /// The RPC client for the region's other partitions.
     pub(crate) calls: Arc<PartitionCalls>,
     /// The client for other regions' partitions.
     pub(crate) region: Arc<Region>,
@@ -114,7 +114,7 @@ impl Duties {
         }
     }
 
-    /// Starts what is due on the partitions that are led here.
+    /// Starts the due background tasks of the partitions that this node leads.
     pub(crate) fn poll(&mut self, known: &Known, scope: &Scope) {
         let now = Instant::now();
         let replicas = &self.reach.replicas;
@@ -175,7 +175,7 @@ impl Duties {
         }
     }
 
-    /// Changes voters beside the other duties: a newcomer may take long to catch up.
+    /// Starts a Raft membership change in a separate task, because a new replica may take long to catch up.
     fn start_move(&self, replica: &Arc<Replica>) {
         if replica.moves.swap(true, Ordering::AcqRel) {
             return;
@@ -377,7 +377,8 @@ impl Work {
     }
 }
 
-/// Puts all items into the outbox unless the index was seeded with them, and reports once the outbox has been emptied behind them.
+/// Backfills a GSI: queues all items in the outbox, unless they were bulk-loaded, and records completion once the outbox has
+/// drained.
 async fn backfill(
     reach: &Reach,
     replica: &Arc<Replica>,

@@ -1,8 +1,8 @@
-//! Carries the outbox of a base partition to the partitions of its global indexes.
+//! Sends a base partition's queued index updates (its outbox) to the partitions of its GSIs.
 //!
 //! Invariant: entries arrive at each index partition in their order, and leave the outbox only after they have arrived.
 //!
-//! The entries of an index that is being seeded wait in the outbox. Those of the other indexes are sent ahead of them.
+//! The entries of an index that is being bulk-loaded wait in the outbox. Those of the other indexes are sent ahead of them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::routing::{Destination, PartitionCalls, RouteError, TableRoute};
 
 /// Entries taken from the outbox at a time.
 const ENTRIES_MAX: usize = 500;
-/// Bytes of one batch.
+/// The most bytes in one batch of GSI updates.
 const BATCH_BYTES_MAX: usize = 4 << 20;
 /// The time slice for sending the outbox. Under steady writes the outbox is never empty, and nothing would split or expire.
 const TURN: Duration = Duration::from_secs(2);
@@ -34,8 +34,8 @@ pub(super) struct Ahead {
 }
 
 impl Ahead {
-    /// The replica's send-ahead position. It resets when the set of waiting GSIs changes: an index partition would treat the
-    /// entries that it missed as duplicates.
+    /// How far the replica has sent its outbox to the GSIs that await no bulk load. It resets when the set of waiting GSIs
+    /// changes: an index partition would treat the entries that it missed as duplicates.
     fn of(replica: &Replica, table: &TableRecord) -> Ahead {
         let late = table.unlogged_indexes().map(|index| index.number).collect();
         let known = replica.ahead.lock().expect("no holder panics");
@@ -56,7 +56,7 @@ pub(crate) fn is_due(replica: &Replica, table: &TableRecord) -> bool {
 }
 
 /// Sends the outbox until it is empty or the time slice is over. New entries do not wait for the trim of earlier ones to commit.
-/// False if entries remain, because an index awaits its seeds.
+/// False if entries remain, because an index awaits its bulk load.
 pub(crate) async fn drain(reach: &Reach, replica: &Arc<Replica>) -> Result<bool, DutyError> {
     replica.lead().await?;
     let began = Instant::now();
@@ -128,7 +128,7 @@ fn route_of(reach: &Reach, partition: PartitionNumber) -> Result<Arc<TableRoute>
     Ok(reach.calls.table(&name)?.ok_or(RouteError::Gone)?)
 }
 
-/// The next entries of the outbox that go together.
+/// Reads the next batch of GSI updates from the outbox.
 fn next(replica: &Replica, from: u64) -> Result<Vec<OutboxEntry>, DutyError> {
     let mut entries = replica.partition.outbox(from, ENTRIES_MAX)?;
     let mut bytes = 0;

@@ -1,8 +1,8 @@
 //! Tracks a replica's request load, and its distribution over hash positions.
 //!
-//! Owns the counts, their decay, and where a partition would be cut so that each side has half of its load. A request costs
-//! two additions; one in a few leaves its position in a ring of fixed size. Strong reads and writes count where the partition
-//! is led, eventual reads where they are answered.
+//! Owns the counts, their decay, and where a partition would be cut so that each side has half of its load. A request costs two
+//! additions; a sample of requests also stores its hash position in a ring buffer. Strong reads and writes count where the
+//! partition is led, eventual reads where they are answered.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,7 +14,7 @@ use crate::model::HashRange;
 
 /// Time over which requests are counted.
 const WINDOW: Duration = Duration::from_secs(1);
-/// Windows in a row after which a load counts as lasting.
+/// The number of consecutive overloaded windows after which a partition counts as hot.
 const LASTING_WINDOWS: u32 = 4;
 /// The number of sampled hash positions.
 const SAMPLES: usize = 512;
@@ -25,7 +25,7 @@ const SAMPLES_MIN: usize = 48;
 /// The least percentage of the load on the cooler side of a split. Less would not relieve the other side.
 const SIDE_PERCENT_MIN: usize = 25;
 
-/// Loads from which a partition is split.
+/// The request rates above which a partition is split.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HeatLimits {
     /// Read units a second.
@@ -47,7 +47,7 @@ impl HeatLimits {
     }
 }
 
-/// Units a second.
+/// Read and write capacity units per second.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Rates {
     pub(crate) reads: u64,
@@ -93,7 +93,7 @@ impl Heat {
         }
     }
 
-    /// Notes a read of so many bytes; `position` is asked for now and then.
+    /// Counts a read of this size. `position` is called only if the request is sampled.
     pub(crate) fn note_read(
         &self,
         bytes: u64,
@@ -125,7 +125,7 @@ impl Heat {
         self.samples[slot].store(position, Ordering::Relaxed);
     }
 
-    /// Ends the window when its time is over.
+    /// Closes the measurement window if it has elapsed, and updates the rates.
     pub(crate) fn poll(&self, now: Instant, limits: HeatLimits) {
         let mut windows = self.windows.lock().expect("no holder panics");
         let elapsed = now.saturating_duration_since(windows.began);
@@ -273,7 +273,7 @@ mod tests {
     fn a_cut_halves_the_load_and_not_the_range() {
         let even: Vec<u64> = (0..100).map(|n| n * 10).collect();
         let cold_tail = (0..90).map(|n| 1_000 + n).chain((0..10).map(|n| n << 60));
-        // Two positions with a third each, the rest below them.
+        // Two hash positions have about a third of the load each, and lower positions have the rest.
         let two = (0..40).chain([500; 30]).chain([900; 30]);
         let one = (0..20).chain([500; 80]);
         let cases = [

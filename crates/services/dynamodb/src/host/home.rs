@@ -6,7 +6,8 @@
 //! log/     the groups' log
 //! ```
 //!
-//! Invariant: an id covers items and log together. If one is lost, the other is useless: replicas are recreated under a new id.
+//! Invariant: a data folder's id covers both the item store and the Raft log. If one is lost, the other is useless: replicas are
+//! recreated under a new id.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -24,7 +25,7 @@ enum Opening {
     Keep,
     /// Only the id is missing, as in a folder from an older version.
     Name,
-    /// Items or log are missing.
+    /// The item store or the Raft log is missing, so the folder gets a new id.
     Renew,
 }
 
@@ -36,12 +37,12 @@ fn decide_opening(name: bool, items: bool, log: bool) -> Opening {
     }
 }
 
-/// Where the items are.
+/// The item store's folder.
 pub(crate) fn items_folder(folder: &Path) -> PathBuf {
     folder.join("items")
 }
 
-/// Where the log is.
+/// The Raft log's folder.
 pub(crate) fn log_folder(folder: &Path) -> PathBuf {
     folder.join("log")
 }

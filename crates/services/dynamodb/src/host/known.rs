@@ -15,11 +15,11 @@ pub(crate) const ITEMS_FORMAT: u32 = 4;
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Scope {
     All,
-    /// Those of the tables with these names.
+    /// Only the partitions of these tables.
     Tables(BTreeSet<String>),
 }
 
-/// The records that a node goes by.
+/// A node's cached copy of the catalog records that it reconciles against.
 #[derive(Default)]
 pub(crate) struct Known {
     pub(crate) tables: Mirror<TableRecord>,
@@ -91,8 +91,8 @@ impl Known {
         (stored.record.number == record.table).then_some(stored)
     }
 
-    /// Whether a replica of that partition belongs on the node: its record says so, or it has none yet and is
-    /// the offspring of a partition there.
+    /// Whether a replica of that partition belongs on the node: its record says so, or it has none yet and is being created by a
+    /// split or bulk load of a partition on that node.
     pub(crate) fn places(&self, number: PartitionNumber, node: &NodeId) -> bool {
         if let Some(record) = self.partition(number) {
             return record.places(node);

@@ -1,7 +1,8 @@
 //! A partition as Raft's state machine, and the form of its commands.
 //!
-//! A command is the term in which it was evaluated (8 bytes, little-endian) and the effect. One that the log holds in
-//! another term is not applied: the leader that evaluated it had been replaced in between, and its state may have been old.
+//! A command is the term in which it was evaluated (8 bytes, little-endian) and the write's result (its effect). A command that
+//! the log holds in another term is not applied: the leader that evaluated it had been replaced in between, and its state may
+//! have been old.
 
 use std::io;
 use std::sync::Arc;
@@ -26,7 +27,7 @@ pub(crate) enum Fate {
     OtherTerm,
 }
 
-/// The bytes of a command; an empty effect changes nothing.
+/// Encodes a Raft command from its term and its state change (effect). An empty effect is a no-op.
 pub(crate) fn command(term: u64, effect: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(TERM_BYTES + effect.len());
     bytes.extend_from_slice(&term.to_le_bytes());
@@ -34,10 +35,10 @@ pub(crate) fn command(term: u64, effect: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Reads what the machine answered to a command.
+/// Decodes the state machine's reply to a command.
 ///
 /// # Errors
-/// When the answer is none of this module's.
+/// If the reply is malformed.
 pub(crate) fn fate(reply: &[u8]) -> io::Result<Fate> {
     match reply.split_first() {
         Some((&APPLIED, [])) => Ok(Fate::Applied(None)),
@@ -47,14 +48,14 @@ pub(crate) fn fate(reply: &[u8]) -> io::Result<Fate> {
     }
 }
 
-/// A split that was applied here: the right half has its state and wants its group.
+/// A split that this node has applied. The right half has its data, and its Raft group must be started.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SplitDone {
     /// The original partition.
     pub left: PartitionNumber,
     /// The new partition.
     pub right: PartitionNumber,
-    /// The voters of the left half when its log came to the split: the right half begins with them on each of them.
+    /// The left half's voters at the split's log entry. Every replica of the right half starts with this membership.
     pub voters: Vec<Voter>,
 }
 

@@ -1,4 +1,4 @@
-//! Making a group's voters those that the partition's record wants.
+//! Reconciles a partition's Raft membership with its catalog record.
 //!
 //! Each step can be repeated: it goes by the record as the catalog has it, changes the voters if they differ, and writes
 //! down that it did. A leader that is replaced in the middle leaves a group that the next one finds different from the record.
@@ -15,10 +15,10 @@ use crate::host::replica::Replica;
 use crate::messages::Refusal;
 use crate::model::{PartitionRecord, PartitionState};
 
-/// Longest time for which a step goes by the record that it read. A newcomer goes on catching up in the meantime.
+/// The timeout of one membership change, after which the record is reread. A new replica keeps catching up meanwhile.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Whether the group's voters differ from those in the partition's record, or a move is under way.
+/// Whether the group's voters differ from those in the partition's record, or a move is under way. Never during a split.
 pub(crate) fn is_due(record: &PartitionRecord, replica: &Replica) -> bool {
     let splits = matches!(record.state, PartitionState::Splitting { .. });
     !splits && (record.moving.is_some() || !is_settled(record, replica))

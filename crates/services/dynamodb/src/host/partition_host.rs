@@ -46,13 +46,13 @@ const TELL_AGAIN: Duration = Duration::from_millis(200);
 pub struct HostConfig {
     /// Encrypts items and logs.
     pub cipher: Cipher,
-    /// The node, and where it is called.
+    /// This node's identity and RPC address.
     pub own: Voter,
-    /// Where items and the log are.
+    /// The folder of the item store and the Raft log.
     pub folder: PathBuf,
-    /// Bytes from which a partition is split.
+    /// The size at which a partition is split.
     pub split_bytes: u64,
-    /// Load from which a partition is split.
+    /// The request rates at which a partition is split.
     pub split_heat: HeatLimits,
     /// An artificial lag for followers and GSIs, which makes eventual consistency visible.
     pub eventual_delay: Duration,
@@ -415,7 +415,7 @@ impl PartitionHost {
     }
 }
 
-/// The partitions of which the items or the log are here: after a crash it may be one of the two.
+/// The partitions with items or a Raft log on this disk. After a crash, only one of the two may exist.
 fn leftovers(store: &Store, groups: &Host) -> Result<BTreeSet<PartitionNumber>, HostError> {
     let stored = store.partitions().into_iter();
     let mut found: BTreeSet<_> = stored.map(|id| PartitionNumber(id.0)).collect();

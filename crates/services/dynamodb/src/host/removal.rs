@@ -32,8 +32,8 @@ pub(crate) async fn remove_abandoned(
     Ok(())
 }
 
-/// Those of the candidates that no record places on the node: neither its own, nor that of a partition whose offspring
-/// it is.
+/// The candidates that the catalog does not place on this node, neither by their own record nor by a parent's pending split or
+/// bulk load.
 fn decide_abandoned(
     candidates: &[PartitionNumber],
     records: &[Stored<PartitionRecord>],

@@ -26,12 +26,12 @@ use crate::throttle::{Buckets, Draw, Side};
 pub(super) const READS_MAX: usize = 3;
 /// Longest wait of a strong read for a transaction that has the item locked.
 const LOCK_WAIT: Duration = Duration::from_secs(5);
-/// Longest wait for global indexes to follow.
+/// The timeout for GSIs to catch up.
 const FEED_WAIT: Duration = Duration::from_millis(50);
 /// The polling interval while waiting for another task to finish.
 pub(super) const POLL_PAUSE: Duration = Duration::from_millis(5);
 
-/// A replica that runs.
+/// A running replica of one partition.
 pub(crate) struct Replica {
     pub(crate) number: PartitionNumber,
     pub(crate) partition: Partition,
@@ -51,7 +51,7 @@ pub(crate) struct Replica {
     pub(crate) indivisible_heat: Mutex<Option<Instant>>,
     /// The replica's request load.
     pub(crate) heat: Heat,
-    /// The last comparison of indexes with the table's.
+    /// The cached check that this partition's index definitions match the table's.
     pub(crate) described: Mutex<Option<Described>>,
     /// The last term in which this replica led with all earlier commands applied.
     ready_term: AtomicU64,
@@ -62,7 +62,7 @@ pub(crate) struct Replica {
     pub(crate) fed: watch::Sender<u64>,
     /// How far the outbox was sent to the ready GSIs, while new ones await their bulk load.
     pub(super) ahead: Mutex<Ahead>,
-    /// Index partitions that refuse what was sent before this generation.
+    /// The GSI partitions that have fenced off batches sent before a split, each with that split's generation.
     fenced: Mutex<HashSet<(PartitionNumber, u32)>>,
 }
 
@@ -255,7 +255,7 @@ impl Replica {
         }
     }
 
-    /// The term in which this replica leads and may evaluate.
+    /// The term in which this replica is the leader, and ready to evaluate writes.
     pub(crate) async fn lead(&self) -> Result<u64, Refusal> {
         let leadership = self.group.leadership();
         if !leadership.own {
@@ -345,7 +345,7 @@ impl Replica {
         }
     }
 
-    /// Whether an index partition has been told to refuse what was sent before this generation.
+    /// Whether a GSI partition has been told to refuse this partition's batches from before this split generation.
     pub(crate) fn has_fenced(&self, index: PartitionNumber, generation: u32) -> bool {
         let fenced = self.fenced.lock().expect("no holder panics");
         fenced.contains(&(index, generation))

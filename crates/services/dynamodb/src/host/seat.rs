@@ -40,7 +40,7 @@ pub(super) struct Seat {
 }
 
 impl Replica {
-    /// Whether `Seat::answer` must handle a request.
+    /// Whether a request involves other regions of a global table, so that `Seat::answer` must handle it.
     pub(super) async fn needs_seat(&self, op: &Op) -> Result<bool, Refusal> {
         match op {
             Op::Peer(..) | Op::Standing(..) => Ok(true),

@@ -1,4 +1,4 @@
-//! Tracks the outcome of a proposed effect.
+//! Tracks the outcome of a proposed Raft command (effect).
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::messages::Refusal;
 /// Longest wait for a quorum.
 pub(crate) const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The outcome of a proposed effect.
+/// The outcome of a proposed Raft command (effect).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Settled {
     /// The effect was applied, or there was nothing to do.
@@ -23,7 +23,7 @@ pub(crate) enum Settled {
     Refused,
 }
 
-/// An effect in flight, and the reply to send once it is applied.
+/// A Raft command (effect) in flight, and the reply to send once it is applied.
 pub(crate) struct Settling<A> {
     pub(crate) told: oneshot::Receiver<Result<Settled, Refusal>>,
     pub(crate) answer: A,
@@ -38,7 +38,7 @@ impl Settling<()> {
 }
 
 impl<A> Settling<A> {
-    /// Waits until it is known what became of the effect.
+    /// Waits for the outcome of the proposed Raft command.
     pub(crate) async fn wait(self) -> Result<(Settled, A), Refusal> {
         let unknown = |why: &str| Refusal::Unknown(why.to_owned());
         match tokio::time::timeout(QUORUM_TIMEOUT, self.told).await {

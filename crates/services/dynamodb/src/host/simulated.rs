@@ -1,5 +1,5 @@
-//! A replica without a node and a catalog around it, for simulations: the same machine, the same path from a request to a
-//! command, and whoever simulates says what is placed where.
+//! A standalone replica for simulations, with the real state machine and write path but no node or catalog. The simulation
+//! decides placement.
 
 use std::sync::Arc;
 
@@ -55,18 +55,18 @@ impl From<Refusal> for Refused {
 pub enum Written {
     /// The write was applied.
     Done,
-    /// The condition does not hold for the item that is there.
+    /// The condition does not hold for the stored item.
     ConditionFailed(Option<Item>),
 }
 
-/// A replica that runs.
+/// A running replica without a node or catalog, for simulations.
 #[derive(Clone)]
 pub struct SoleReplica {
     replica: Arc<Replica>,
 }
 
 impl SoleReplica {
-    /// A replica whose group has been started with its machine.
+    /// Wraps a partition whose Raft group is already running.
     #[must_use]
     pub fn new(number: PartitionNumber, partition: Partition, group: HostedGroup) -> SoleReplica {
         // A replica that joined late differs only in eventual reads, which are not simulated.
@@ -74,13 +74,13 @@ impl SoleReplica {
         SoleReplica { replica }
     }
 
-    /// Its group.
+    /// The replica's Raft group.
     #[must_use]
     pub fn group(&self) -> &HostedGroup {
         &self.replica.group
     }
 
-    /// Its state.
+    /// The replica's partition store.
     #[must_use]
     pub fn partition(&self) -> &Partition {
         &self.replica.partition
@@ -89,7 +89,7 @@ impl SoleReplica {
     /// The item of a key, as a strong read.
     ///
     /// # Errors
-    /// Why there is no answer.
+    /// If the replica refuses the read.
     pub async fn get(&self, key: Item) -> Result<Option<Item>, Refused> {
         let get = Op::Get {
             key,
@@ -105,7 +105,7 @@ impl SoleReplica {
     /// Makes one write.
     ///
     /// # Errors
-    /// Why there is no answer.
+    /// If the replica refuses the write, or the outcome is unknown.
     pub async fn write(&self, write: WriteOp) -> Result<Written, Refused> {
         let write = Op::Write {
             write: Box::new(write),
@@ -123,7 +123,7 @@ impl SoleReplica {
     /// Where the leader would split the partition.
     ///
     /// # Errors
-    /// Why there is no answer.
+    /// If the replica refuses the request.
     pub async fn plan_split(&self) -> Result<Option<SplitPlan>, Refused> {
         self.replica.lead().await?;
         let planned = self.replica.partition.plan_split();
@@ -133,7 +133,7 @@ impl SoleReplica {
     /// Splits the partition, if it still holds that position.
     ///
     /// # Errors
-    /// Why it is not known to be split.
+    /// If the split was refused, or its outcome is unknown.
     pub async fn split(&self, plan: SplitPlan, right: PartitionNumber) -> Result<(), Refused> {
         self.replica.lead().await?;
         let is_split = || self.replica.partition.spec().range.last < plan.at;

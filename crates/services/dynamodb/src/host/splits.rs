@@ -86,7 +86,7 @@ pub(crate) async fn drive(
             return Ok(());
         };
         match decide(&reach.catalog, replica, plan.at, reason).await? {
-            // Another leader chose another position.
+            // An earlier leader already chose a different split point.
             Some((at, right)) if at != plan.at => (measured(replica, at).await?, right),
             Some((_, right)) => (plan, right),
             None => return Ok(()),
@@ -203,7 +203,7 @@ async fn decide(
     }
 }
 
-/// Gives each half its record.
+/// Writes the catalog records of both halves of a split.
 async fn publish(
     catalog: &Catalog,
     left: PartitionNumber,

@@ -22,7 +22,7 @@ const HEIR_TIMEOUT: Duration = Duration::from_millis(600);
 const OWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longest wait for the answer of the node that is to lead.
 const ASK_TIMEOUT: Duration = Duration::from_millis(200);
-/// Time for an election before it is asked for again.
+/// The time allowed for an election before it is requested again.
 const ELECTION_TIME: Duration = Duration::from_millis(150);
 /// The polling interval.
 const POLL_PAUSE: Duration = Duration::from_millis(5);
@@ -52,7 +52,7 @@ pub(crate) fn choose(reach: &Reach, left: &Replica, record: &PartitionRecord) ->
     decide_heir(&reach.own, &able, &leads)
 }
 
-/// Waits until the right half is led, by `heir` where that can be had; says who leads it.
+/// Waits until a split's right half has a leader, preferably `heir`, and returns that leader.
 pub(crate) async fn until_led(reach: &Reach, right: PartitionNumber, heir: NodeId) -> NodeId {
     let id = voter_id(&heir);
     let deadline = Instant::now() + HEIR_TIMEOUT;

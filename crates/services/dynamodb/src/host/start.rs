@@ -31,7 +31,7 @@ impl PartitionHost {
         let partition = match self.store.partition(id)? {
             Some(partition) if partition.is_being_planted() => return Ok(false),
             Some(partition) => partition,
-            // The left half has not split here yet: the split makes this one.
+            // The left half has not applied the split on this node yet. Doing so will create this replica.
             None if self.waits_for_split(record, known) => return Ok(false),
             // A replica that joins begins with the present range.
             None if role == ReplicaRole::Joins => self.store.create(id, spec)?,

@@ -1,8 +1,8 @@
-//! A partition's part in transactions: check and lock, decide, finish, and end what a coordinator left behind.
+//! A partition's side of two-phase commit: prepare, decide, finish, and resolve transactions that a coordinator abandoned.
 //!
 //! Invariants
 //! - A lock ends only with the transaction's decision, or with its coordinator's word that it will never ask to commit.
-//! - Nothing is decided twice: the ledger's item is put once.
+//! - No transaction is decided twice: its item in the ledger table is written once.
 
 use std::sync::Arc;
 
@@ -85,7 +85,7 @@ pub(crate) async fn finish(
     replica.carry_out(&effect).await
 }
 
-/// As `finish`, for a coordinator, which has to learn for which positions it is done.
+/// Like `finish`, but also tells the coordinator which hash range this partition covered.
 pub(crate) async fn finish_at(
     replica: &Replica,
     txn: TxnId,
@@ -124,7 +124,7 @@ pub(crate) async fn decide(
     }
 }
 
-/// Resolves the transactions whose coordinators are gone: gets a decision from the ledger, and applies it here.
+/// Resolves the transactions whose coordinators are gone: gets a decision from the ledger table, and applies it here.
 pub(crate) async fn end_old(
     calls: &PartitionCalls,
     replica: &Arc<Replica>,

@@ -36,7 +36,7 @@ impl Replica {
             let key = self.key(op)?;
             let latch = self.latch(std::slice::from_ref(&key)).await?;
             let now = UnixMillis::now().0;
-            // While the latch is held, expected images can only be applied; no new ones appear.
+            // While the key's latch is held, its pending (expected) item images can be applied, but no new ones appear.
             let on_expected = self.partition.expects(std::slice::from_ref(&key));
             let revision = self.partition.revision();
             let changes_nothing;
@@ -73,8 +73,8 @@ impl Replica {
             let (settled, answer) = settling.wait().await?;
             match settled {
                 Settled::Done if on_expected && changes_nothing => {
-                    // The expected image was not applied if a split or an index change preceded it in the log. A command with an
-                    // effect is then refused too, but an empty one is not.
+                    // The pending write that this one was evaluated on was not applied if a split or an index change preceded it
+                    // in the log. A command with an effect is then refused too, but an empty one is not.
                     if !self.partition.holds(&key) {
                         return Err(Refusal::Elsewhere);
                     }
@@ -130,8 +130,8 @@ impl Replica {
         latch.map_err(|e| Refusal::Unavailable(e.to_string()))
     }
 
-    /// Queues an effect that was evaluated in `term`. `held` (a latch, an expected image) is released once the outcome is known,
-    /// even if no caller waits for it.
+    /// Queues a Raft command (effect) that was evaluated in `term`. `held` (a latch, an expected image) is released once the
+    /// outcome is known, even if no caller waits for it.
     pub(crate) fn submit<T: Send + 'static>(
         self: &Arc<Self>,
         term: u64,
@@ -158,7 +158,7 @@ impl Replica {
         Ok(Settling { told, answer: () })
     }
 
-    /// Proposes an effect that depends on nothing that was read.
+    /// Proposes a Raft command that does not depend on any state that was read.
     pub(crate) async fn command(&self, effect: &Effect) -> Result<Settled, Refusal> {
         let term = self.lead().await?;
         self.propose(term, effect.encode()).await
@@ -168,7 +168,7 @@ impl Replica {
         settled_as(self.outcome(term, effect).await?)
     }
 
-    /// Proposes an effect that was evaluated in `term`, and returns its outcome.
+    /// Proposes a Raft command (effect) that was evaluated in `term`, and returns its outcome.
     pub(crate) async fn outcome(&self, term: u64, effect: Vec<u8>) -> Result<Fate, Refusal> {
         let command = command(term, &effect);
         match self.group.propose(command, QUORUM_TIMEOUT).await {

@@ -36,7 +36,7 @@ pub enum BackupState {
     Deleting,
 }
 
-/// A copy of all items, made while they changed.
+/// A base backup: a fuzzy copy of all items, taken while writes continue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Base {
     /// The attempt's number, which names the base's folder in the archive.
@@ -44,13 +44,13 @@ pub(crate) struct Base {
     pub(crate) files: u64,
     pub(crate) items: u64,
     pub(crate) bytes: u64,
-    /// The earliest time that this base can restore: no earlier file of the log has a later stamp.
+    /// The earliest time that this base backup can restore: no earlier file of the log has a later timestamp.
     pub(crate) from: UnixMillis,
-    /// The files of the log that have what changed while it was made.
+    /// The numbers of the log files with the changes made during this base backup.
     pub(crate) log: Range<u64>,
 }
 
-/// How far a log reaches.
+/// The end of a backup's archived change log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LogEnd {
     /// The position at which the log continues in each partition.
@@ -59,10 +59,10 @@ pub(crate) struct LogEnd {
     pub(crate) settled_ms: u64,
 }
 
-/// A backup's bases and log in the archive.
+/// A backup's base backups and change log in the archive.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Chain {
-    /// How many bases were begun. Only the last one can still be completed and used.
+    /// How many base backups were begun. Only the last one can still be completed and used.
     pub(crate) attempts: u64,
     /// The base backups, oldest first.
     pub(crate) bases: Vec<Base>,
@@ -77,12 +77,12 @@ impl Chain {
         self.end.settled_ms > point_in_time.0
     }
 
-    /// The base that leaves the least log to read for a point in time.
+    /// The base backup that leaves the least log to read for a point in time.
     pub(crate) fn base_for(&self, point_in_time: UnixMillis) -> Option<&Base> {
         self.bases.iter().rfind(|base| base.from <= point_in_time)
     }
 
-    /// The chain without the bases that no restore to `earliest` or later needs.
+    /// The chain without the base backups that no restore to `earliest` or later needs.
     pub(crate) fn since(&self, earliest: UnixMillis) -> Chain {
         let first = self.base_for(earliest).map_or(0, |base| base.attempt);
         let mut kept = self.clone();
@@ -110,7 +110,7 @@ pub struct Backup {
     /// Items and bytes of its table when that was deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) final_size: Option<(u64, u64)>,
-    /// Why its last step failed.
+    /// The error of the backup job's last run, if it failed.
     pub trouble: Option<String>,
 }
 

@@ -69,7 +69,7 @@ impl TableRecord {
             .find(|it| it.index == index)
     }
 
-    /// The rules of the table with this name, and of its indexes.
+    /// The Contributor Insights rules of the table with this name, and of its indexes.
     #[must_use]
     pub fn contributor_rules(&self, table: &str) -> Vec<ContributorRule> {
         let mut rules = Vec::new();

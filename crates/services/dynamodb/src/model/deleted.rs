@@ -28,7 +28,8 @@ pub(crate) fn name_of(id: &str) -> &str {
 }
 
 impl TableRecord {
-    /// The record as it stays for the readers of its streams: these have ended, and nothing changes its items any more.
+    /// The record that remains of a deleted table for its streams' readers. The streams are closed, and nothing changes its items
+    /// any more.
     pub(crate) fn for_streams(&self, now: UnixMillis) -> TableRecord {
         let mut record = TableRecord {
             global_indexes: Vec::new(),

@@ -11,7 +11,8 @@ use quorate_dynamo_store::MemberId;
 use crate::model::shared_settings::{Overrides, Settings};
 use crate::model::{DAY_MS, Filling, TableRecord, TableStatus};
 
-/// Orders the changes of a setting: the later one wins, and a change always wins over what its region had.
+/// A setting's version, for last-writer-wins between regions. A change is always newer than the value that it replaced in its own
+/// region.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 struct Edition {
     at_ms: u64,
@@ -30,7 +31,7 @@ impl Edition {
 /// The settings with which a replica was requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Terms {
-    /// The member that added it; none for the first.
+    /// The replica from which this one was added; none for the original table.
     source: Option<MemberId>,
     since: UnixMillis,
     edition: Edition,
@@ -177,14 +178,15 @@ impl Global {
 }
 
 impl TableRecord {
-    /// Whether it is a replica of a global table in strong mode.
+    /// Whether the table is a replica of a strongly consistent global table.
     pub(crate) fn is_strong(&self) -> bool {
         self.global
             .as_ref()
             .is_some_and(|global| global.group.is_strong)
     }
 
-    /// The regions that may have its KMS key. A replica that was given none names its source's, with its own region in the ARN.
+    /// The regions that may have the table's KMS key. A replica that was given no key names its source's key, with its own region
+    /// in the ARN.
     pub(crate) fn key_regions(&self) -> Vec<RegionName> {
         let has_own = self
             .global
@@ -213,7 +215,7 @@ impl TableRecord {
             .filter(|global| global.group.own == member)
     }
 
-    /// The table of another member, if that is still to be created.
+    /// Builds the table record for another region's replica, if that replica is still being created.
     pub(crate) fn replica(&self, member: MemberId, now: UnixMillis) -> Option<TableRecord> {
         let mut global = self.global.clone()?;
         global
@@ -234,7 +236,7 @@ impl TableRecord {
         Some(table)
     }
 
-    /// Has the other regions follow what a client has changed here.
+    /// Marks locally changed settings for propagation to the global table's other regions.
     pub(crate) fn publish_settings(&mut self, before: &TableRecord, now: UnixMillis) {
         let settings = Settings::of(self);
         if let Some(global) = &mut self.global
@@ -245,7 +247,7 @@ impl TableRecord {
         }
     }
 
-    /// Changes what is known of the global table, and has the table follow.
+    /// Changes the global table state, and applies the resulting settings to this table.
     pub(crate) fn change_global(&mut self, now: UnixMillis, change: impl FnOnce(&mut Global)) {
         let Some(mut global) = self.global.take() else {
             return;

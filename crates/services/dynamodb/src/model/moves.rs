@@ -1,4 +1,4 @@
-//! Replicas that are put elsewhere, and the folders that replicas are in.
+//! Replica moves between nodes, and the ids of nodes' data folders.
 //!
 //! ```text
 //! a node stays away:                 moving{leaves, joins, Joining} --newcomer is a voter--> no move, other replicas
@@ -18,7 +18,7 @@ use quorate_control::Record;
 pub struct HomeId(pub u64);
 
 impl HomeId {
-    /// Stands for the folder of a node that the region has gone on without, until that node is back with a new one.
+    /// A placeholder id for a node that was declared lost, until it returns with a new data folder.
     pub const LOST: HomeId = HomeId(0);
 }
 
@@ -53,14 +53,14 @@ pub enum MoveStage {
     Joining,
 }
 
-/// A replica that is being put elsewhere.
+/// A move of a partition's replica to another node, or its rebuild in place.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Move {
     /// The node that gives its replica up.
     pub leaves: NodeId,
     /// The node that gets the replica. It equals the leaving node if that has lost its data.
     pub joins: NodeId,
-    /// The folder that the newcomer is made in.
+    /// The id of the data folder in which the new replica is created.
     pub home: HomeId,
     /// The move's stage.
     pub stage: MoveStage,

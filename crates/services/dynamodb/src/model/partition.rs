@@ -32,7 +32,7 @@ impl HashRange {
         (self.first..=self.last).contains(&position)
     }
 
-    /// Piece `at` of the hash space cut into `count` pieces; none when there is no such piece.
+    /// Range number `at` of the hash space divided into `count` ranges; none if `at` is out of bounds.
     #[must_use]
     pub fn piece(at: u32, count: u32) -> Option<HashRange> {
         let at = u128::from(at);
@@ -90,7 +90,8 @@ pub struct PartitionRecord {
     pub preferred: NodeId,
     /// Its lifecycle state.
     pub state: PartitionState,
-    /// The partition that this one was split off or has succeeded, whose nodes make it; none for one that began empty.
+    /// The partition that this one was split from, or replaced by a bulk load. Its nodes create this one. None for a partition
+    /// that began empty.
     pub split_off: Option<PartitionNumber>,
     /// The partition's initial hash range, if it has split since. A replica that replays the whole log starts with that range.
     #[serde(default)]
@@ -104,13 +105,13 @@ pub struct PartitionRecord {
     /// The partition's initial replicas, if they have changed since.
     #[serde(default)]
     pub founders: Vec<NodeId>,
-    /// The replicas that came later: they began with another one's state.
+    /// The replicas that joined later, from another replica's snapshot.
     #[serde(default)]
     pub joined: BTreeSet<NodeId>,
-    /// A replica that is being put elsewhere.
+    /// The replica move in progress, if any.
     #[serde(default)]
     pub moving: Option<Move>,
-    /// The partitions that a job is seeding on the same nodes, to take this one's place.
+    /// The partitions that are being bulk-loaded on the same nodes to replace this one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub successors: Vec<PartitionNumber>,
     /// For a GSI that was bulk-loaded into an existing table: the number that its rows are stored under, in place of the table's.
@@ -155,7 +156,7 @@ impl PartitionRecord {
         self.replicas.contains(node) || self.moving.as_ref().is_some_and(|m| m.joins == *node)
     }
 
-    /// The partitions without a record yet that are made beside its replicas, by a split or from seeds.
+    /// The partitions that a split or a bulk load is creating on this partition's nodes, and that have no record yet.
     pub(crate) fn offspring(&self) -> impl Iterator<Item = PartitionNumber> {
         let right = match self.state {
             PartitionState::Splitting { right, .. } => Some(right),

@@ -22,7 +22,7 @@ pub(super) struct Settings {
     stream: Option<StreamView>,
 }
 
-/// A replica's own limits of reads, as they were asked for.
+/// A global table replica's requested overrides of read throughput.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Reads {
     /// The provisioned read units. They take effect only where throughput is provisioned.
@@ -63,7 +63,8 @@ impl Settings {
         }
     }
 
-    /// The settings that other regions follow. Scaling here must not undo a change that was made there at the same time.
+    /// The settings that propagate to other regions, with provisioned units masked. Local scaling must not undo another region's
+    /// concurrent change.
     pub(super) fn shared(mut self) -> Settings {
         let all = self
             .indexes

@@ -1,4 +1,4 @@
-//! A partition as the store needs it described.
+//! Converts catalog records to the store's specification of a partition.
 
 use quorate_dynamo_store::{
     GlobalIndex, HashRange, IndexProjection, LocalIndex, PartitionKind, PartitionSpec, TableKey,
@@ -8,7 +8,7 @@ use crate::model::{
     IndexNumber, IndexStatus, PartitionRecord, Projection, TableNumber, TableRecord, TtlStatus,
 };
 
-/// Bits of a row space's number that name the index.
+/// The number of bits that identify the index, within the id under which a store keeps a table's or index's rows.
 const INDEX_BITS: u32 = 16;
 
 /// The store's specification of a partition of this table or index; none if the index is gone.
@@ -47,12 +47,12 @@ pub(crate) fn spec_of(table: &TableRecord, partition: &PartitionRecord) -> Optio
     })
 }
 
-/// The number of a table's or index's rows in a store.
+/// The id under which a store keeps a table's or index's rows.
 fn rows_of(table: TableNumber, index: IndexNumber) -> u64 {
     table.0 << INDEX_BITS | u64::from(index.0)
 }
 
-/// The global indexes that changes of items go to.
+/// The GSIs that receive updates when items change.
 pub(crate) fn fed_indexes(table: &TableRecord) -> Vec<GlobalIndex> {
     table
         .global_indexes

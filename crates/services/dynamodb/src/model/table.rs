@@ -1,4 +1,4 @@
-//! A table as it was asked for.
+//! A table's definition in the catalog.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -177,7 +177,7 @@ pub enum TtlStatus {
     Enabling,
     /// Expired items are deleted.
     Enabled,
-    /// Being switched off.
+    /// TTL is being disabled.
     Disabling,
     /// Off.
     Disabled,
@@ -190,7 +190,7 @@ pub struct TimeToLive {
     pub attribute: String,
     /// Whether it is on.
     pub status: TtlStatus,
-    /// When it was last switched; AWS refuses another switch for an hour.
+    /// When TTL was last enabled or disabled.
     pub changed_at: UnixMillis,
 }
 
@@ -248,7 +248,7 @@ pub struct TableRecord {
     /// Its streams, and the backups that read its changes.
     #[serde(default, skip_serializing_if = "TableTaps::is_unused")]
     pub taps: TableTaps,
-    /// Where its first items come from, until it has them.
+    /// The source of the table's initial items, while they are being loaded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filling: Option<Filling>,
     /// Its replicas in other regions, while it has any.
@@ -271,7 +271,7 @@ impl TableRecord {
         })
     }
 
-    /// The global indexes whose entries stay in the outboxes.
+    /// The GSIs that await their bulk load. Their updates stay queued in the partitions' outboxes.
     pub(crate) fn awaiting_seeds(&self) -> impl Iterator<Item = &GlobalIndex> {
         self.unlogged_indexes()
             .filter(|index| index.fill == IndexFill::AwaitsSeeds)
@@ -310,7 +310,7 @@ impl TableRecord {
         }
     }
 
-    /// Gives a new table its number, and returns the transaction that writes it. `with` gives what is written with it.
+    /// Gives a new table its number, and returns the transaction that writes it. `with` adds further writes to it.
     pub(crate) fn insertion(
         &mut self,
         name: &str,

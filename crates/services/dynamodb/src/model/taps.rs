@@ -36,14 +36,15 @@ pub(crate) struct KinesisDestination {
     pub(crate) stream: Stream,
 }
 
-/// The taps of one table. Each change raises the revision, by which partitions detect a stale update.
+/// A table's change consumers (taps): its streams and backups. Each change raises the revision, by which partitions detect a
+/// stale update.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TableTaps {
     revision: u64,
     last: TapId,
     streams: Vec<Stream>,
     backups: BTreeSet<TapId>,
-    /// The tap in `backups` that belongs to the continuous (PITR) backup.
+    /// The change consumer (tap) in `backups` that belongs to the continuous (PITR) backup.
     recovery: Option<TapId>,
     /// The last Kinesis destination, also after it was disabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -161,7 +162,7 @@ impl TableTaps {
         self.recovery.take_if(|own| *own == tap);
     }
 
-    /// The taps in the form that is sent to partitions.
+    /// The change consumers (taps) in the form that is sent to partitions.
     pub(crate) fn told(&self) -> Taps {
         let streams = self.all_streams().map(|stream| Tap {
             id: stream.tap,

@@ -8,7 +8,7 @@ use quorate_dynamo_files::{Compression, Encoding, Format};
 
 use crate::model::{BackupPoint, TableRecord};
 
-/// A place in a bucket.
+/// A location in an S3 bucket.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct BucketPlace {
     pub(crate) bucket: String,

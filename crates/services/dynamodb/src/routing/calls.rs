@@ -25,9 +25,9 @@ const READ_TIMEOUT: Duration = Duration::from_secs(2);
 const EVENTUAL_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a leader may work on an answer before the other replicas are asked whether one of them leads in its place.
 const LEADER_DOUBTED_AFTER: Duration = Duration::from_millis(400);
-/// The interval and the timeout of those leadership queries.
+/// The interval and the timeout for asking other replicas whether a slow leader has been replaced.
 const LEADER_DOUBTED_EVERY: Duration = Duration::from_millis(150);
-/// Pause after all replicas were asked in vain.
+/// The backoff after no replica was found to be the leader.
 const ELECTION_PAUSE: Duration = Duration::from_millis(25);
 
 /// Why a partition did not answer.
@@ -36,16 +36,16 @@ pub enum RouteError {
     /// There is no such table, index or partition.
     #[error("the partition is gone")]
     Gone,
-    /// The partition has not all positions that were asked for: it has split.
+    /// The partition has split, and no longer covers the requested hash range.
     #[error("the partition has split")]
     Moved,
-    /// AWS's `ValidationException`, with its words.
+    /// AWS's `ValidationException`, with its message.
     #[error("{0}")]
     Invalid(String),
-    /// Surely not done: nobody with a quorum was found in time.
+    /// The request was certainly not executed: no leader with a quorum was found in time.
     #[error("no leader was found: {0}")]
     Unavailable(String),
-    /// It may have been done, or be done later.
+    /// The outcome is unknown: the request may have been executed, or may still be.
     #[error("it is not known whether it was done: {0}")]
     Unknown(String),
     /// The catalog cannot be read.
@@ -80,11 +80,11 @@ pub(crate) struct Position {
 /// The destination of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Destination {
-    /// The partition that has this position.
+    /// The partition that owns this hash position.
     Position(Position),
     /// A partition by its number.
     Partition(PartitionNumber),
-    /// The partition that has this position of this very table, and of no later one with its name.
+    /// The partition that owns this hash position in the table with this number, and never in a recreated table of the same name.
     Within(String, TableNumber, u64),
 }
 

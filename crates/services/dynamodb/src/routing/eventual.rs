@@ -12,7 +12,7 @@ use crate::routing::calls::{Destination, PartitionCalls, Position};
 use crate::routing::recent::{Mark, Recent};
 use crate::routing::routes::PartitionRoute;
 
-/// Longest time for which an eventual read waits for a global index to follow what was just written.
+/// The longest that an eventually consistent read waits for a GSI to catch up with recent writes.
 const INDEX_WAIT: Duration = Duration::from_millis(60);
 /// The timeout for a GSI to catch up under [`EventualReads::Fresh`].
 const FRESH_INDEX_WAIT: Duration = Duration::from_secs(2);
@@ -20,14 +20,14 @@ const FRESH_INDEX_WAIT: Duration = Duration::from_secs(2);
 /// The replica selection policy for eventually consistent reads.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum EventualReads {
-    /// Any replica, whatever it has.
+    /// Any replica, however stale.
     #[default]
     Any,
     /// Any replica, but the leader for what was just written through this process.
     Near,
     /// The leader, as long as it answers.
     Leader,
-    /// The leader, and a global index only when it has followed its table. Suites for DynamoDB Local count on that.
+    /// The leader, and for a GSI only after it has caught up with its table. Test suites for DynamoDB Local rely on that.
     Fresh,
 }
 
@@ -58,7 +58,7 @@ impl PartitionCalls {
         self
     }
 
-    /// Where in `replicas` an eventual read begins.
+    /// The index in `replicas` of the replica that an eventually consistent read tries first.
     pub(super) fn first_reader(&self, route: &PartitionRoute, to: &Destination, op: &Op) -> usize {
         let leads = match &self.eventual {
             Eventual::Any => false,
@@ -138,7 +138,7 @@ impl PartitionCalls {
                 partition: route.number,
                 op: recent.map_or(Op::FeedWithin(left), |_| Op::Feed),
             };
-            // Without an answer the index is read as it is: it is eventual.
+            // If the wait fails, read the GSI anyway: it is only eventually consistent.
             let _ = self.ask(leader, &question, left).await;
         }
         waited

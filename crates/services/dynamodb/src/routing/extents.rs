@@ -1,4 +1,4 @@
-//! Asking all partitions of a table about their changes.
+//! Queries the state of the change logs of all of a table's partitions.
 
 use quorate_base::UnixMillis;
 use quorate_dynamo_store::Extent;
@@ -11,7 +11,8 @@ impl PartitionCalls {
     /// Ensures that every partition knows the table's change consumers, and returns each change log's extent. With `seal_ms`,
     /// each partition advances its clock to the present, and at least to that time.
     ///
-    /// Partitions say themselves where they end, so a split leaves none out. A partition comes before those that were split off it.
+    /// Each partition reports the end of its own hash range, so a split leaves none out. A partition comes before those that were
+    /// split off it.
     pub(crate) async fn extents(
         &self,
         name: &str,
@@ -38,7 +39,7 @@ impl PartitionCalls {
         Ok(extents)
     }
 
-    /// Whether the table has no item. Partitions' own counts are only about right.
+    /// Whether the table has no items. This reads the partitions, because their item counts are approximate.
     pub(crate) async fn is_empty(
         &self,
         name: &str,

@@ -4,16 +4,16 @@
 //! arrives; on one machine or a LAN it may not be. So recently written data is read from the leader, and everything else from any
 //! replica.
 //!
-//! A mark is a slot of a fixed table. Two marks may share one: then an extra read goes to a leader.
+//! Each write is marked in a slot of a fixed-size hash table. A collision only sends an extra read to a leader.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::model::PartitionNumber;
 
-/// How long something counts as just written: far longer than a follower that is well needs to hear of it.
+/// How long a write counts as recent: far longer than a healthy follower's replication lag.
 const RECENT_FOR: Duration = Duration::from_millis(200);
-/// Slots, 32 KiB of them.
+/// The number of slots in the hash table of recent writes, which takes 32 KiB.
 const SLOTS: usize = 4096;
 
 /// The data that a recent write has touched.
@@ -40,7 +40,7 @@ impl Mark {
     }
 }
 
-/// When each mark was last made.
+/// A hash table of the last write times of items and partitions.
 #[derive(Debug)]
 pub(super) struct Recent {
     began: Instant,
@@ -65,7 +65,7 @@ impl Recent {
         self.slots[mark.slot()].store(self.now(), Ordering::Relaxed);
     }
 
-    /// Whether a write with this mark was acknowledged recently.
+    /// Whether a write to this data was acknowledged recently.
     pub(super) fn holds(&self, mark: Mark) -> bool {
         let noted = self.slots[mark.slot()].load(Ordering::Relaxed);
         noted > 0 && u128::from(self.now().saturating_sub(noted)) < RECENT_FOR.as_millis()

@@ -11,11 +11,11 @@ use quorate_wire::access::{Policy, PolicyKind};
 
 use crate::model::{HashRange, IndexNumber, PartitionNumber, PartitionRecord, TableRecord};
 
-/// Eventual reads that go to one replica before the next one has its turn: reads that are under way at the same time
-/// share system calls, and two of three nodes can sleep.
+/// The number of consecutive eventually consistent reads sent to one replica. Concurrent reads then share system calls, and two
+/// of three nodes can sleep.
 const READS_IN_A_ROW: usize = 16;
 
-/// A replica as it is called.
+/// A replica's node and RPC address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
     /// The node.
@@ -40,20 +40,20 @@ pub struct PartitionRoute {
 }
 
 impl PartitionRoute {
-    /// Where the believed leader stands in `replicas`.
+    /// The index in `replicas` of the presumed leader.
     #[must_use]
     pub fn believed_leader(&self) -> usize {
         self.leader.load(Ordering::Relaxed) % self.replicas.len().max(1)
     }
 
-    /// Notes who leads.
+    /// Caches this node as the partition's leader.
     pub fn believe(&self, node: &NodeId) {
         if let Some(at) = self.replicas.iter().position(|t| t.node == *node) {
             self.leader.store(at, Ordering::Relaxed);
         }
     }
 
-    /// Looks for the leader at the replica after this one.
+    /// Moves the presumed leader on to the replica after `asked`.
     pub fn doubt(&self, asked: usize) {
         // Advance only if no other caller has changed the cached leader meanwhile.
         let next = (asked + 1) % self.replicas.len().max(1);
@@ -62,7 +62,7 @@ impl PartitionRoute {
             .compare_exchange(asked, next, Ordering::Relaxed, Ordering::Relaxed);
     }
 
-    /// Where an eventual read begins: each replica in its turn, for a few reads.
+    /// The replica that an eventually consistent read tries first: round-robin, a few reads at a time.
     #[must_use]
     pub fn next_reader(&self) -> usize {
         let turn = self.reader.fetch_add(1, Ordering::Relaxed) / READS_IN_A_ROW;
@@ -73,7 +73,7 @@ impl PartitionRoute {
 /// A table and its partitions.
 #[derive(Debug, Clone)]
 pub struct TableRoute {
-    /// The table as it was asked for.
+    /// The table's catalog record.
     pub table: Arc<Stored<TableRecord>>,
     policy: OnceLock<Arc<Policy>>,
     partitions: BTreeMap<IndexNumber, Vec<Arc<PartitionRoute>>>,

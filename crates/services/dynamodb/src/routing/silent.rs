@@ -18,7 +18,7 @@ pub(crate) struct Silent {
 }
 
 impl Silent {
-    /// Notes whether a node kept silent.
+    /// Records whether a node failed to respond.
     pub(crate) fn note(&self, node: &NodeId, silent: bool) {
         let mut since = self.since.lock().expect("no holder panics");
         if silent {
@@ -28,7 +28,7 @@ impl Silent {
         }
     }
 
-    /// The replicas from `first` on in their turn, those on silent nodes last.
+    /// The replicas in round-robin order from `first`, with those on unresponsive nodes last.
     pub(crate) fn last<'a>(&self, replicas: &'a [Target], first: usize) -> Vec<&'a Target> {
         let turn = replicas.iter().cycle().skip(first).take(replicas.len());
         let mut turn: Vec<&Target> = turn.collect();

@@ -11,11 +11,11 @@ use crate::throttle::{Draw, Drawn, Limit, Side, UNIT};
 /// The longest backoff given to a gateway, which bounds how long a raised limit takes to apply.
 const WAIT_MAX_MS: u64 = 250;
 
-/// Units that were not used yet, or are owed.
+/// A token bucket of capacity units, whose balance can be negative.
 #[derive(Debug, Clone)]
 pub(crate) struct Bucket {
     limit: Limit,
-    /// Thousandths of units. Below zero when requests cost more than was there.
+    /// Thousandths of units. Below zero when requests cost more than the bucket held.
     level: i64,
     /// When the level was last updated.
     at_ms: u64,
@@ -31,10 +31,10 @@ impl Bucket {
         }
     }
 
-    /// Charges what is owed, then grants what is there, `want` at most.
+    /// Charges the gateway's debt, then grants the available units, up to `want`.
     pub(crate) fn draw(&mut self, draw: Draw, now_ms: u64) -> Drawn {
         self.bring_forward(now_ms);
-        // A changed limit fills the bucket at its own speed: what was saved up is kept as far as it fits.
+        // After a change of limit, the bucket refills at the new rate, and keeps its saved units up to the new capacity.
         self.limit = draw.limit;
         self.level = self.level.min(capacity(self.limit));
         self.level = self.level.saturating_sub_unsigned(draw.owed);
@@ -69,7 +69,7 @@ fn capacity(limit: Limit) -> i64 {
     i64::try_from(units.saturating_mul(UNIT)).unwrap_or(i64::MAX)
 }
 
-/// The buckets of one table, made when they are first drawn from.
+/// One table's token buckets, each created at its first use.
 #[derive(Debug, Default)]
 pub(crate) struct Buckets {
     held: BTreeMap<(IndexNumber, Side), Bucket>,
@@ -155,7 +155,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whoever draws, and however much is owed: the rate holds over every run of draws.
+        /// The rate limit holds over every sequence of requests, whatever their senders and debts.
         #[test]
         fn no_run_of_draws_gets_more_than_burst_and_rate(
             rate in 1_u64..5_000,

@@ -12,12 +12,12 @@ use crate::model::{IndexNumber, TableNumber};
 use crate::routing::{PartitionCalls, Position};
 use crate::throttle::{Draw, Drawn, Limit, Side, UNIT};
 
-/// A draw requests 1/N of a second's capacity. It is small, because the capacity that an idle gateway holds is lost to the
-/// others.
+/// A gateway's request to the token bucket asks for 1/N of a second's capacity. It is small, because the capacity that an idle
+/// gateway holds is lost to the others.
 const DRAWS_A_SECOND: u64 = 4;
 /// Longest wait for the bucket's answer.
 const DRAW_TIMEOUT: Duration = Duration::from_millis(300);
-/// Limits that are remembered; beyond, those that nobody uses are forgotten.
+/// The most throughput limits that a gateway tracks before it evicts unused ones.
 const ACCOUNTS_MAX: usize = 4_096;
 
 /// Identifies one throughput limit.
@@ -37,7 +37,7 @@ pub struct Limits {
 #[derive(Default)]
 struct Account {
     state: Mutex<State>,
-    /// Held during a draw, so that other requests wait for its result.
+    /// Held while capacity is requested from the token bucket, so that other requests wait for the result.
     drawing: tokio::sync::Mutex<()>,
 }
 
@@ -45,12 +45,12 @@ struct Account {
 struct State {
     /// Thousandths of units; below zero when requests cost more than was drawn.
     left: i64,
-    /// After a refused draw: the limit that applied, and the earliest time to retry under that limit.
+    /// After the token bucket refused capacity: the limit that applied, and the earliest time to retry under that limit.
     refused: Option<(Limit, Instant)>,
 }
 
 impl State {
-    /// Whether the request is admitted; none if a draw is needed to decide.
+    /// Whether the request is admitted; none if more capacity must first be requested from the token bucket.
     fn try_take(&mut self, limit: Limit, estimate: u64, now: Instant) -> Option<bool> {
         if self.left > 0 {
             self.left = self.left.saturating_sub_unsigned(estimate);
@@ -135,7 +135,7 @@ impl Account {
 
 /// Requests capacity from the table's token bucket. If that does not answer, the whole request is granted.
 async fn ask(calls: &PartitionCalls, table: &str, key: Key, draw: Draw) -> Drawn {
-    // The first partition keeps the position when it splits.
+    // Hash position 0 always belongs to the first partition, even after a split.
     let to = Position {
         table: table.to_owned(),
         index: IndexNumber::TABLE,

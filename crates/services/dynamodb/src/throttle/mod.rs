@@ -14,5 +14,5 @@ pub(crate) use bucket::Buckets;
 pub(crate) use limits::Key;
 pub use limits::Limits;
 
-/// Thousandths of a unit: units come in halves.
+/// One capacity unit, in thousandths. Fractions are needed because a read can cost half a unit.
 pub(crate) const UNIT: u64 = 1_000;

@@ -26,7 +26,7 @@ impl MemberId {
         member_folder(&self.resource_id, self.shard, self.member)
     }
 
-    /// The member that a folder's name tells of.
+    /// Parses a member's id from its folder's name.
     pub(crate) fn of_folder(name: &str) -> Option<MemberId> {
         let mut parts = name.rsplitn(3, '-');
         let member = MemberNumber(parts.next()?.parse().ok()?);

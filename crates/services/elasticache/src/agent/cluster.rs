@@ -38,11 +38,11 @@ pub(crate) struct ClusterNotes {
     known_since: Option<Instant>,
     /// When its engine was last told to lead.
     promoted_at: Option<Instant>,
-    /// How often its engine was told to carry out a user's failover that is not in the record any more.
+    /// How often the engine was sent a user's failover command, after the request was removed from the catalog record.
     test_failover_tries: Option<u32>,
-    /// Whether clients were served by the cluster once.
+    /// Whether the cluster has served clients at least once.
     formed: bool,
-    /// Where its primary is, while that does not answer.
+    /// The address of this replica's primary, while that is unresponsive.
     pub(crate) silent_primary: Option<SocketAddr>,
     /// Whether its engine was last told that it may ask for votes.
     pub(crate) may_ask_for_votes: Option<bool>,
@@ -52,7 +52,7 @@ pub(crate) struct ClusterNotes {
 
 /// The result of one reconcile pass over the cluster.
 pub(crate) enum Reconciled {
-    /// A step was done.
+    /// The pass executed a reconfiguration step.
     Busy,
     /// The engine is still joining the cluster in its role.
     Joins,
@@ -60,7 +60,7 @@ pub(crate) enum Reconciled {
     Formed,
 }
 
-/// How a replica's epoch came to be the highest.
+/// How a replica got the cluster's highest configuration epoch.
 #[derive(Debug, PartialEq, Eq)]
 enum Raised {
     /// The other primaries elected it, so it leads already.
@@ -209,7 +209,7 @@ impl Member {
         Ok(())
     }
 
-    /// Whether the catalog's newest record has the same members and slots as this one of the node's view.
+    /// Whether this cached record has the same members and slots as the catalog's newest one.
     pub(crate) async fn has_newest_topology(
         &self,
         cache: &Stored<Cache>,
@@ -242,12 +242,12 @@ impl Member {
         Ok(shard.is_some_and(|shard| shard.takeover == Some(self.id.member)))
     }
 
-    /// Sees to it that a takeover leads above every epoch that the lost primary may have. At the same one, that primary would
-    /// win its slots back when it returns, and what was written meanwhile would be lost.
+    /// Ensures that a takeover gets a higher configuration epoch than the lost primary can have. At an equal epoch, that primary
+    /// would win its slots back when it returns, and what was written meanwhile would be lost.
     ///
-    /// `TAKEOVER` raises the epoch only where the own one is not the highest known. The replica may be at the highest itself, and
-    /// a primary may have raised its own just before it died. So a vote raises the cluster's epoch first, then the replica's
-    /// follows. Source: `clusterBumpConfigEpochWithoutConsensus` of Redis 7, and what it was seen to do.
+    /// `TAKEOVER` raises the epoch only if the replica's own epoch is not the highest known. The replica may be at the highest
+    /// itself, and a primary may have raised its own just before it died. So a vote raises the cluster's epoch first, then the
+    /// replica's follows. Source: `clusterBumpConfigEpochWithoutConsensus` of Redis 7, and what it was seen to do.
     async fn raise_epoch(&self) -> Result<Raised, StepError> {
         let Some(redis) = self.engine.as_ref().and_then(Engine::redis) else {
             return Err(StepError::Host(String::from("the engine has ended")));
@@ -334,7 +334,7 @@ impl Member {
         }
     }
 
-    /// Ends a change of primary that did not come about.
+    /// Cancels a planned switchover that has timed out.
     async fn end_late_change(
         &self,
         cache: &Stored<Cache>,

@@ -21,7 +21,7 @@ const CONNECT_MAX: Duration = Duration::from_millis(200);
 const ALERT_EVERY: Duration = Duration::from_millis(10);
 const ALERT_FOR: Duration = Duration::from_millis(500);
 
-/// A replica's watch on its primary.
+/// Detects the death of a replica's primary through an idle TCP connection.
 #[derive(Default)]
 pub(crate) struct Vigil {
     line: Option<(SocketAddr, TcpStream)>,
@@ -59,7 +59,7 @@ impl Vigil {
         let Some((_, line)) = &mut self.line else {
             return std::future::pending().await;
         };
-        // An engine says nothing unasked, but for a refusal before it closes the connection.
+        // An engine sends nothing on an idle connection, except an error just before it closes it.
         let ended = line.read(&mut [0]).await;
         tracing::debug!(?ended, "the idle connection to a primary has ended");
         (self.line, self.ended) = (None, Some(Instant::now()));

@@ -12,7 +12,7 @@ use crate::decide::member::{MemberStep, decide_member};
 use crate::events;
 use crate::model::{Cache, EngineState, ParameterGroup, Snapshot, User, UserGroup};
 
-/// Why a step was not done. It is tried again.
+/// Why a reconcile step failed. The step is retried.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StepError {
     /// An operation on the engine or its folder failed.
@@ -24,7 +24,7 @@ pub(crate) enum StepError {
     /// Restoring the cache's initial snapshot failed.
     #[error("the snapshot cannot be restored: {0}")]
     Restore(#[from] RestoreError),
-    /// This host lacks something.
+    /// This host lacks a prerequisite for running the engine.
     #[error("{0}")]
     Host(String),
 }

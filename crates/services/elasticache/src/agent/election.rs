@@ -21,7 +21,7 @@ pub(crate) struct Election {
 }
 
 impl AgentHost {
-    /// Writes what was elected: primary, epoch, endpoints and event in one transaction.
+    /// Records an election's result: the new primary, epoch, endpoints and event, in one transaction.
     pub(crate) async fn take_over(
         &self,
         cache: &Stored<Cache>,

@@ -19,15 +19,15 @@ use crate::offerings::Directive;
 /// The timeout for an engine's clean shutdown.
 pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The setting by which Sentinels know whom they may promote: nobody whose priority is 0.
+/// The setting by which Sentinels rank replicas. One with priority 0 is never promoted.
 pub(crate) const PRIORITY: &str = "replica-priority";
 
-/// The priority of a server.
+/// The `replica-priority` value; 0 forbids promotion.
 pub(crate) fn priority(promotable: bool) -> &'static str {
     if promotable { "100" } else { "0" }
 }
 
-/// The server.
+/// A running cache server process.
 pub(crate) enum Server {
     /// Redis or Valkey.
     Redis(Box<RunningRedis>),
@@ -35,7 +35,7 @@ pub(crate) enum Server {
     Memcached(Box<RunningMemcached>),
 }
 
-/// A running engine and what it was given.
+/// A running engine, with its applied configuration and last observed state.
 pub(crate) struct Engine {
     pub(crate) server: Server,
     /// Where clients reach it.

@@ -33,7 +33,7 @@ struct Given {
     incarnation: u32,
 }
 
-/// The tries since the engine last ran.
+/// The failed start attempts since the engine last ran.
 #[derive(Debug)]
 pub(crate) struct Failing {
     since: Instant,

@@ -1,7 +1,7 @@
 //! Gives a member a front (a proxy before its engine) once its engine alone cannot serve its clients, and keeps the front's
 //! policy up to date.
 //!
-//! A front stays until its engine ends: taking it away would cut the clients off.
+//! A front proxy stays until its engine exits, because removing it would disconnect the clients.
 
 use std::io;
 use std::sync::Arc;
@@ -20,14 +20,14 @@ use crate::agent::serverless::Settling;
 use crate::decide::endpoints::main_endpoint_id;
 use crate::model::{Cache, CacheKind, Durability, Transit};
 
-/// A member's front, and what its policy was made from.
+/// A member's running front proxy, and the settings that its policy was built from.
 pub(crate) struct OpenFront {
     pub(crate) front: Front,
     pub(crate) terms: Terms,
     pub(crate) settling: Option<Settling>,
 }
 
-/// The catalog's facts that a front's policy is made from.
+/// The settings from the catalog that configure an engine's front proxy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Terms {
     pub(crate) transit: Transit,
@@ -45,7 +45,7 @@ pub(crate) fn inner_tls(cache: &Cache) -> RedisTls {
 }
 
 impl Member {
-    /// Whether an engine that starts now needs a front.
+    /// Whether an engine that starts now needs a proxy (front) on its client port.
     pub(crate) fn needs_front(&self, cache: &Cache) -> Result<bool, StepError> {
         let settings = &cache.settings;
         Ok(settings.transit() == Transit::Preferred
@@ -78,7 +78,7 @@ impl Member {
         };
         let terms = self.terms(cache)?;
         let tls = inner_tls(&cache.record);
-        // Durability is not checked here: enabling it restarts the engine, which then gets its front.
+        // Durability is not checked here: enabling it restarts the engine, which then gets its front proxy.
         let is_wanted = engine.front.is_some()
             || engine.tls != tls
             || terms.transit == Transit::Preferred
@@ -112,7 +112,7 @@ impl Member {
         Ok(())
     }
 
-    /// Opens a front for an engine that has no port of its own.
+    /// Starts the front proxy on the client port, for an engine that listens only on a Unix socket.
     pub(crate) fn open_front(&mut self, cache: &Stored<Cache>) -> Result<(), StepError> {
         let terms = self.terms(cache)?;
         let policy = self.policy(cache, &terms)?;

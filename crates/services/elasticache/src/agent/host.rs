@@ -49,7 +49,7 @@ pub struct AgentConfig {
     pub engine_ip: IpAddr,
     /// The address on which clients reach endpoints.
     pub endpoint_address: IpAddr,
-    /// Addresses and names under which gateways offer endpoints: they stand in the engines' certificates.
+    /// The addresses and host names of the gateways' endpoints, which go into the engines' TLS certificates.
     pub endpoint_names: Vec<String>,
     /// The folder of this node's members.
     pub folder: PathBuf,
@@ -74,7 +74,7 @@ pub struct AgentHost {
     pub(crate) account: EngineAccount,
     /// Where snapshots go and come from; none where none is configured.
     pub(crate) archive: Option<Archive>,
-    /// Asks other nodes whether they are there. Without it a silent engine counts as gone.
+    /// The RPC client for probing other nodes' liveness. Without it an unresponsive engine counts as gone.
     pub(crate) caller: Option<Arc<Caller>>,
     /// The access keys that sign IAM tokens. Without them no token is valid.
     pub(crate) login_check: LoginCheck,
@@ -159,7 +159,7 @@ impl AgentHost {
         }
     }
 
-    /// A client of another member of the cache. It connects later.
+    /// Creates a client for another member of the cache, which connects lazily.
     pub(crate) fn reach(&self, cache: &Cache, at: SocketAddr) -> Result<RedisClient, EngineError> {
         let root = match cache.settings.transit_encryption {
             true => Some(self.client_certificates()?.ca),
@@ -181,7 +181,8 @@ impl AgentHost {
         Some(self.redis_host(found))
     }
 
-    /// The newest program that can be a Sentinel: the host's own, where it has one, as added ones may go again.
+    /// The newest installation that can run a Sentinel. The host's own packages are preferred, because added engines can be
+    /// removed.
     pub(crate) fn sentinel(&self) -> Option<RedisHost> {
         let installs = self.installs();
         let mut own = installs.redis.iter().filter(|i| i.root().is_none());
@@ -312,7 +313,7 @@ impl AgentHost {
             .map(|(at, _)| *at)
     }
 
-    /// Keeps what a Sentinel says of a cache, for members here and for the node's session.
+    /// Caches a Sentinel's view of a cache's primary, for local members and for the node's status report.
     pub(crate) fn note_election(&self, cache: &str, primary: SocketAddr, seen: Watched) {
         let kept = self.elections().insert(cache.to_owned(), (primary, seen));
         if kept.map(|(_, seen)| seen) != Some(seen) {

@@ -1,4 +1,4 @@
-//! A member's part when its host is at fault: an older disk, or a failed health check.
+//! Handles host faults for a member: a disk that was rolled back, or a failed health check.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +18,7 @@ use crate::model::{Cache, EngineState, Shard};
 /// A replica that answers again needs this time to catch up, and its agent to report that.
 const CATCH_UP: Duration = Duration::from_secs(5);
 
-/// The longest that a withdrawn node keeps an engine frozen. No failover waits longer for a silent member.
+/// The longest that an unhealthy (withdrawn) node keeps an engine frozen. No failover waits longer for a silent member.
 const FROZEN_MAX: Duration = Duration::from_millis(BUSY_MAX_MS as u64);
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
@@ -40,9 +40,10 @@ impl Member {
             .write(&self.root)?)
     }
 
-    /// Keeps the engine down while its node is withdrawn, if its shard can do without it. True if the member takes no other step.
+    /// Keeps the engine down while its node is withdrawn as unhealthy, if its shard can do without it. True if the member takes
+    /// no other step.
     ///
-    /// Sentinels and clusters detect failures by pings, which such a host still answers.
+    /// Sentinels and clusters detect failures by pings, which an unhealthy host still answers.
     pub(super) async fn stays_down(&mut self, cache: &Cache, shard: &Shard) -> bool {
         let is_dispensable = cache.settings.automatic_failover && shard.members.len() > 1;
         if !(self.host.lease.is_withdrawn() && is_dispensable) {
@@ -66,8 +67,8 @@ impl Member {
         true
     }
 
-    /// Decides whether a withdrawn node kills, freezes or keeps this engine. Only a primary without an append-only file is
-    /// spared.
+    /// Decides whether an unhealthy (withdrawn) node kills, freezes or keeps this engine. Only a primary without an append-only
+    /// file is spared.
     async fn withdrawal(&mut self, shard: &Shard) -> Withdrawal {
         let in_memory = self
             .engine
@@ -76,7 +77,7 @@ impl Member {
         let Some(redis) = in_memory.and_then(|engine| engine.redis()) else {
             return Withdrawal::Kill;
         };
-        // An engine that does not answer may hang on its disk, and must make way.
+        // An engine that does not answer may hang on its disk, and must make way for a failover.
         let Ok(Ok(info)) = tokio::time::timeout(ANSWER_WAIT, redis.client().info()).await else {
             return Withdrawal::Kill;
         };
@@ -108,7 +109,8 @@ impl Member {
             if !self.host.lease.is_withdrawn() {
                 return engine.process().set_lease(None);
             }
-            // The guard freezes an engine whose lease has lapsed. It kills it 5 s later, unless the deadline moves.
+            // The engine's supervisor process (guard) freezes an engine whose lease has lapsed. It kills it 5 s later, unless the
+            // deadline moves.
             engine
                 .process()
                 .set_lease(Some(Deadline::after(Duration::ZERO)));

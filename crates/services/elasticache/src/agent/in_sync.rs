@@ -1,5 +1,5 @@
-//! A durable member: tells its front which replicas a reply must wait for, and as a primary keeps the record of the replicas in
-//! sync.
+//! Synchronous replication of a durable cache: tells the front proxy which replicas a reply must wait for. A primary also records
+//! its in-sync replicas in the catalog.
 //!
 //! Invariant: the primary waits for every replica that the record names, or may come to name by a write that is under way.
 
@@ -29,19 +29,19 @@ const JOIN_MAX: Duration = Duration::from_secs(1);
 
 type Replicas = BTreeSet<MemberNumber>;
 
-/// The notes of a durable member's driver while its engine runs.
+/// A durable cache member's synchronous replication state, kept while its engine runs.
 #[derive(Default)]
 pub(crate) struct SyncNotes {
-    /// As a primary: the epoch at which it has written the record, and the replicas that it wrote.
+    /// On a primary: the epoch and the in-sync replicas that it last wrote to the catalog.
     recorded: Option<(Epoch, Replicas)>,
     /// The primary's count of full resyncs when the replicas' append-only files were last checked.
     full_copies: u64,
-    /// On a replica: the epoch and the primary's address that were last given to its front.
+    /// On a replica: the epoch and the primary's address that were last given to its front proxy.
     follows: Option<(Epoch, SocketAddr)>,
 }
 
 impl SyncNotes {
-    /// Resets the sync state, because a newly opened front has none of it.
+    /// Resets the sync state, because a newly started front proxy has none of it.
     pub(crate) fn forget_duty(&mut self) {
         *self = SyncNotes::default();
     }
@@ -139,7 +139,7 @@ impl Member {
             .clone()
             .filter(|(epoch, _)| *epoch == shard.epoch);
         let recorded = recorded.map(|(_, replicas)| replicas);
-        // A full copy leaves a replica's disk behind its memory for a while.
+        // After a full resync, a replica's append-only file lags behind its memory for a while.
         let is_checked = notes.full_copies == info.full_copies;
         let trusted = recorded.clone().filter(|_| is_checked).unwrap_or_default();
         let heard = responsive(shard, &info.followers);
@@ -172,7 +172,7 @@ impl Member {
         Ok(())
     }
 
-    /// Those replicas that are trusted, or say that their append-only file is complete.
+    /// The replicas that are in `trusted`, or report a complete append-only file and a live replication link.
     async fn with_whole_logs(
         &self,
         cache: &Cache,
@@ -194,7 +194,7 @@ impl Member {
         Ok(whole.chain(&replicas & trusted).collect())
     }
 
-    /// Writes the replicas in sync. False if this member is no longer the primary, or is about to be replaced.
+    /// Records the in-sync replicas in the catalog. False if this member is no longer the primary, or is about to be replaced.
     async fn record_in_sync(
         &mut self,
         cache: &Stored<Cache>,

@@ -161,7 +161,7 @@ impl CacheLogs {
         }
     }
 
-    /// The entries after an earlier excerpt, one in each line.
+    /// Reads the log entries after the position `after`, one per line.
     pub async fn read(&self, log: CacheLog, after: (u64, u64)) -> Result<Excerpt, String> {
         if log.log_type == "slow-log" {
             return self.read_slow(&log, after).await;

@@ -1,4 +1,4 @@
-//! Logins that a front checks for its engine: IAM tokens, and an AUTH token that is still optional.
+//! Logins that the front proxy checks for its engine: IAM tokens, and an AUTH token that is still optional.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,7 +23,8 @@ const IAM_LOGIN_LASTS: Duration = Duration::from_secs(12 * 3_600);
 pub(crate) struct FrontLogins {
     /// The names of users that log in by IAM.
     by_iam: BTreeSet<String>,
-    /// Tokens of a cache that needs none yet. An engine without a password refuses `AUTH token`, but takes `AUTH default token`.
+    /// The AUTH tokens of a cache that does not require one yet. An engine without a password refuses `AUTH token`, but takes
+    /// `AUTH default token`.
     optional_tokens: Vec<TokenHash>,
 }
 
@@ -47,7 +48,7 @@ impl FrontLogins {
         *self == FrontLogins::default()
     }
 
-    /// The check that a front runs at each login.
+    /// The check that the front proxy runs at each login.
     pub(crate) fn into_check(self, host: &AgentHost, cache: &Stored<Cache>) -> Logins {
         let id = [cache.id.clone()];
         let inner = cache.record.inner_password.clone();

@@ -26,7 +26,7 @@ pub(crate) struct Marker {
     /// In cluster mode: the newest cluster epoch whose writes the engine had when it stopped.
     #[serde(default)]
     pub(crate) has_epoch: u64,
-    /// The timeline of the node's disk for which `is_whole` holds.
+    /// The disk timeline for which `is_whole` holds. The timeline changes when the disk is rolled back.
     #[serde(default)]
     pub(crate) disk_timeline: u64,
 }
@@ -60,7 +60,7 @@ impl Marker {
         }
     }
 
-    /// Reads a folder's marker; none when there is none, or it is no marker: the folder is then of no use.
+    /// Reads a folder's `member.json`. None if it is missing or malformed, which makes the folder unusable.
     pub(crate) fn read(root: &Path) -> Result<Option<Marker>, EngineError> {
         let path = root.join("member.json");
         match fs::read(&path) {

@@ -50,11 +50,11 @@ pub(crate) struct Member {
     pub(crate) failing: Option<Failing>,
     /// Since when there is no engine.
     pub(crate) down_since: Instant,
-    /// When its engine, on a withdrawn node, was last found to have the only current copy.
+    /// When its engine, on an unhealthy (withdrawn) node, was last found to have the only current copy.
     pub(crate) last_copy_at: Option<Instant>,
     /// When this replica lost its primary. In a cluster, it must consider the primary down, and have all its data.
     pub(crate) lost_since: Option<Instant>,
-    /// Whether its engine, of a cluster, knows slots that nobody serves.
+    /// In cluster mode: whether the engine sees slots that no node serves.
     pub(crate) uncovered: bool,
     /// Since when the engine's role is not the record's.
     contradicts_since: Option<Instant>,
@@ -103,7 +103,7 @@ impl Member {
         }
     }
 
-    /// Takes note of an engine that has ended; says why, when it had only just started.
+    /// Handles an engine's exit. Returns the reason if it exited right after starting.
     pub(crate) fn notice_exit(&mut self) -> Option<String> {
         let engine = self.engine.as_ref()?;
         let exit = engine.process().exit()?;
@@ -153,7 +153,7 @@ impl Member {
         Ok(())
     }
 
-    /// Gathers what the next step is decided on.
+    /// Collects the observations from which the member's next reconcile step is decided.
     pub(crate) async fn facts(
         &mut self,
         cache: &Stored<Cache>,
@@ -200,7 +200,7 @@ impl Member {
                     }
                 ),
             outdated: self.root.exists() && !marker.as_ref().is_some_and(lives),
-            // The engines of a cluster say among themselves who follows whom.
+            // In cluster mode, the engines manage replication roles among themselves.
             alone: cache.record.kind == CacheKind::Memcached || settings.cluster_mode,
             is_primary,
             primary,
@@ -237,7 +237,7 @@ impl Member {
         })
     }
 
-    /// Does one step.
+    /// Executes one reconcile step for this member.
     pub(crate) async fn perform(
         &mut self,
         cache: &Stored<Cache>,
@@ -354,7 +354,7 @@ impl Member {
         let Some(engine) = &self.engine else {
             return Ok(());
         };
-        // The front stays open meanwhile: a primary waits for its replicas to catch up.
+        // The front proxy stays open during shutdown: a primary waits for its replicas to catch up.
         let ended = engine.end().await;
         // Data that was missing at the start is still missing, unless the engine has resynced since.
         let is_whole = engine.is_whole && (ended == ExitKind::Stopped || engine.durable.is_some());
@@ -374,7 +374,8 @@ impl Member {
         marker.with_end(is_whole, has_epoch).write(&self.root)
     }
 
-    /// Whether the stopped engine of a cluster would come up leading. One that was replaced is made its successor's replica.
+    /// Whether a stopped cluster-mode engine would restart as a primary. If it was replaced, reconfigures it as its successor's
+    /// replica.
     fn comes_up_leading(&self, shard: &Shard) -> Result<bool, EngineError> {
         let paths = self.paths()?;
         let Some(lead) = paths.leads_its_cluster()? else {

@@ -18,9 +18,9 @@ use tokio::time::{Instant, sleep, timeout};
 
 const HEADER: &str = "quorate memcached items 1";
 const ANSWER_MAX: Duration = Duration::from_secs(2);
-/// How long one step of the agent evicts pages. The next step goes on.
+/// The time limit for evicting slab pages in one reconcile pass. The next pass continues.
 const SHRINK_MAX: Duration = Duration::from_millis(400);
-/// Pause while the crawler or the page mover, of which there is one each, does other work.
+/// The retry delay while Memcached's single LRU crawler or slab page mover is busy.
 const BUSY_PAUSE: Duration = Duration::from_millis(2);
 /// The allowed excess over the memory limit. Memcached gives each of its 64 size classes one page beyond the limit.
 const OVERDRAFT_BYTES: u64 = 64 << 20;

@@ -12,11 +12,12 @@ use crate::agent::memcached;
 use crate::decide::memory::{HostMemory, capacity_of, decide_memory};
 use crate::model::{Cache, Host, Shard};
 
-/// A cache counts as full from the first share of its limit, until it is below the second. The gap keeps events rare.
+/// A cache counts as full from this percentage of its limit, until it falls below a lower threshold. The hysteresis keeps events
+/// rare.
 const FULL_PERCENT: u64 = 98;
 const RELIEVED_PERCENT: u64 = 80;
 
-/// The limit that an engine was given.
+/// The memory limit that an engine was last given.
 #[derive(Debug, Default)]
 pub(crate) struct MemoryNotes {
     granted: Option<u64>,

@@ -18,7 +18,7 @@ use crate::agent::user_counts::{COMMAND_METRICS, OwnConnections, command_totals}
 use crate::model::{Cache, CacheKind, Shard};
 use crate::offerings::find_node_type;
 
-/// Metrics that are one of an engine's own figures: name, unit, Redis' field and Memcached's.
+/// Gauges read directly from an engine's statistics: name, unit, and the field names in Redis and Memcached.
 const LEVELS: [(&str, &str, &[&str]); 6] = [
     ("SaveInProgress", "Count", &["rdb_bgsave_in_progress"]),
     ("CurrConnections", "Count", &["user_connections"]),

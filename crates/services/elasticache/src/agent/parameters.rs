@@ -34,7 +34,7 @@ impl Member {
         let refused_before = engine.refused.clone();
         engine.give(directives).await;
         let mut accounts_refused = None;
-        // Read before the accounts, which are then at least as new.
+        // Read the users' revision before the accounts, so that the accounts are at least as new.
         let users = wanted::users_revision(view, cache)?;
         if let Server::Redis(redis) = &engine.server {
             let accounts = wanted::accounts(view, cache)?;

@@ -3,7 +3,7 @@
 //! Invariants
 //! - A slot is reassigned only if it was just found empty while migrating, so that no key can have been added since. A check that
 //!   is too old is repeated, because another primary may have been elected meanwhile.
-//! - Each step can be done again: an interrupted move begins anew with what both engines say.
+//! - Each step is idempotent: an interrupted slot migration restarts from the state that both engines report.
 //!
 //! Source: "Live resharding" in the cluster specification of Redis's documentation; the page of CLUSTER SETSLOT. The
 //! engine that gets a slot tells all others at once.
@@ -27,8 +27,8 @@ const KEYS_MAX: u16 = 16;
 /// The maximum age of the check that found a slot empty: less than the cluster's node timeout.
 const POLL_AGE_MAX: Duration = Duration::from_millis(700);
 
-/// Slots of one step on Valkey. It waits for its replicas at each order, so many orders would not be answered in time. Version 9.1
-/// also stalls when it reads a pipeline of them in two pieces, so they must fit into one packet.
+/// The most slots in one resharding step on Valkey. It waits for its replicas at each command, so many commands would not be
+/// answered in time. Version 9.1 also stalls when it reads a pipeline of them in two pieces, so they must fit into one packet.
 const VALKEY_SLOTS_MAX: usize = 12;
 
 /// The subset of these slots that one resharding step handles.
@@ -39,7 +39,7 @@ fn of_one_step<'s>(cache: &Cache, slots: &'s [u16]) -> &'s [u16] {
     }
 }
 
-/// The engine that gets slots.
+/// The destination engine of a slot migration.
 pub(crate) struct Target {
     address: SocketAddr,
     client: RedisClient,
@@ -95,7 +95,7 @@ impl Member {
                 "the engine at {address} has not seen this shard's last election: it would lose the slots again"
             )));
         }
-        // As at AWS, a new shard gets the functions of an old one. Clients call them there from its first key on.
+        // As at AWS, a new shard gets the Redis functions of an old one. Clients call them there from its first key on.
         step.from.share_functions(&target.client).await?;
         // A slot that the target already owns is empty here: an earlier migration was interrupted before its last step.
         let (given, ours): (Vec<u16>, Vec<u16>) =

@@ -16,10 +16,10 @@ use crate::model::{
     Cache, Desired, EngineState, Member as MemberRecord, MemberState, Shard, Snapshot, Status,
 };
 
-/// Attempts before a cache that was to begin with a snapshot has failed.
+/// The most attempts to restore a new cache's snapshot before the cache is marked as failed.
 const RESTORES_MAX: u32 = 5;
 
-/// Why a snapshot's data is not there, or not taken by the server.
+/// Why a snapshot could not be fetched, or was rejected by the server.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RestoreError {
     #[error(transparent)]
@@ -52,7 +52,7 @@ impl RestoreError {
     }
 }
 
-/// The snapshot that a member is to begin with, as it starts as its shard's first member and has never run.
+/// The snapshot to restore before this member starts. Only a primary that has never run has one.
 pub(crate) fn begins_with<'a>(
     cache: &'a Cache,
     member: &MemberRecord,
@@ -123,7 +123,7 @@ impl Member {
         placed.map_err(|source| RestoreError::Io { doing, source })
     }
 
-    /// Counts a failure. Once there were too many, or another attempt is of no use, the cache has failed.
+    /// Counts a failed restore. Marks the cache as failed after too many attempts, or after a permanent error.
     pub(crate) async fn note_restore_failure(
         &mut self,
         cache: &Stored<Cache>,

@@ -1,4 +1,4 @@
-//! Tells the front of a serverless cache its topology and its ECPU limit, which all members share.
+//! Tells the front proxy of a serverless cache its topology and its ECPU limit, which all members share.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub(crate) struct Settling {
 }
 
 impl Member {
-    /// The facts for the front, if the cache is serverless. `told` is the configuration of its main endpoint.
+    /// The front proxy's settings, if the cache is serverless. `told` is the configuration of its main endpoint.
     pub(crate) fn serverless_terms(
         &self,
         cache: &Cache,

@@ -20,7 +20,7 @@ use crate::model::{Cache, Shard};
 
 const IS_WITHDRAWN: &str = "caches.is-withdrawn";
 
-/// How long a node may take to answer for its silent engine.
+/// The timeout for probing the node of an unresponsive engine.
 const NODE_WAIT: Duration = Duration::from_secs(2);
 
 /// The reply timeout for a node that failed a health check within `SUSPECT_FOR`. A flapping link is back before `NODE_WAIT` and
@@ -33,14 +33,15 @@ pub(super) const ANSWER_WAIT: Duration = Duration::from_millis(500);
 /// How an engine is known to be gone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Gone {
-    /// Its port is closed. The controller names a successor at once, so elections leave it time.
+    /// Its port is closed. The controller names a successor at once, so elections are delayed to let it do that.
     Dead,
-    /// Its node is silent too, or has withdrawn.
+    /// The engine's node is unresponsive too, or has withdrawn as unhealthy.
     Silent,
 }
 
 impl AgentHost {
-    /// Tells other nodes whether this one has withdrawn. Its silent engines are then frozen, and not busy.
+    /// Registers the RPC that reports whether this node has withdrawn as unhealthy. Its unresponsive engines are then frozen, not
+    /// busy.
     pub fn route(&self, router: &mut Router) {
         let lease = self.lease.clone();
         router.on(IS_WITHDRAWN, move |_: Requester, (): ()| {
@@ -54,7 +55,7 @@ impl AgentHost {
         shard: &Shard,
         at: SocketAddr,
     ) -> Result<Option<Gone>, CatalogError> {
-        // Both take their timeouts on a silent host, so they run together.
+        // Probe the port and the node concurrently, since both time out on an unreachable host.
         let mut refusal = pin!(refuses(at));
         let mut node = pin!(self.node_answers(shard, at));
         let (is_dead, is_there) = tokio::select! {
@@ -158,7 +159,8 @@ impl Member {
     }
 }
 
-/// Where the primary of a cluster's replica is, if it does not answer. The record knows an address that the engine has dropped.
+/// The address of a cluster replica's primary, if that is unresponsive. The catalog record supplies an address that the engine
+/// has forgotten.
 pub(crate) fn silent_primary(nodes: &[ClusterNode], shard: &Shard) -> Option<SocketAddr> {
     let follows = nodes.iter().find(|node| node.myself)?.follows.as_ref()?;
     let primary = nodes.iter().find(|node| node.id == *follows)?;

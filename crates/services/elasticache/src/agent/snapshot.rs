@@ -3,8 +3,8 @@
 //! Invariants
 //! - The stored file is complete and immutable: it is a hard link, and a later save replaces the original name with a new file.
 //! - The file was begun after the save command: it is not the file that existed before.
-//! - The same process, in the role of the record, had everything before the save and after it: a replica that has just
-//!   started anew is empty until it has copied its primary, and would save that.
+//! - The same process had its recorded role and complete data both before and after the save: a replica that has just started
+//!   anew is empty until it has copied its primary, and would save that.
 
 use std::fs;
 use std::io;
@@ -27,7 +27,7 @@ use crate::model::{Cache, CacheKind, Desired, Order, Shard, Snapshot, SnapshotSt
 
 /// The timeout for saving, which covers a save already in progress and then ours.
 const SAVE_MAX: Duration = Duration::from_secs(3_600);
-/// How long a server may be without its role, or a replica without its link.
+/// How long a snapshot waits for the server to have its recorded role and, on a replica, a live link.
 const FIT_MAX: Duration = Duration::from_secs(60);
 /// How long a server may show no save in progress after it has accepted the save command.
 const IDLE_MAX: Duration = Duration::from_secs(10);
@@ -59,7 +59,7 @@ enum TakeError {
     Ended,
 }
 
-/// A snapshot that is being taken, or has just been. Ends when it is dropped.
+/// The task that takes a snapshot. It is cancelled when dropped.
 pub(crate) struct Taking {
     name: String,
     attempt: u32,

@@ -125,7 +125,7 @@ impl Member {
         })
     }
 
-    /// Keeps an engine that has started, and opens its front. Ends it again if that fails.
+    /// Registers a started engine with this member, and starts its front proxy. Stops the engine if that fails.
     async fn adopt(
         &mut self,
         cache: &Stored<Cache>,
@@ -216,7 +216,7 @@ impl Member {
         Ok(())
     }
 
-    /// Makes the folder; says where the engine listens, for the life of the member.
+    /// Prepares the member's folder, and returns the engine's listen address, which is kept across restarts.
     fn settle(&self, record: &MemberRecord, cluster_mode: bool) -> Result<SocketAddr, StepError> {
         self.encrypted_folder.make()?;
         self.paths()?.prepare(&self.host.account)?;
@@ -278,7 +278,7 @@ impl Member {
             running.process().kill().await;
             return Err(e.into());
         }
-        // Clients that prefer replicas in their own zone ask the engine where it is. It serves all the same if it cannot say.
+        // Tell the engine its zone, for clients that prefer replicas in their own. A failure is not fatal.
         let zone = self.host.config.node.zone().to_string();
         if tells_zone && let Err(error) = running.set_config("availability-zone", &zone).await {
             tracing::warn!(%error, "an engine does not tell clients its zone");
@@ -314,7 +314,7 @@ impl Member {
         };
         let server = MemcachedServer::new(host, &self.root)?;
         let running = server.start(&config, START_TIMEOUT).await?;
-        // A restore has laid the file down. Unlike Redis, Memcached does not read it by itself.
+        // Load the snapshot file that a restore has left. Unlike Redis, Memcached does not read it by itself.
         let items = self.paths()?.rdb();
         if cache.restore_from.is_some()
             && items.exists()
@@ -326,7 +326,7 @@ impl Member {
         Ok(Server::Memcached(Box::new(running)))
     }
 
-    /// Writes where the engine listens and that it runs, when the record has it otherwise.
+    /// Records the engine's address and running state in the catalog, if they have changed.
     pub(crate) async fn note_started(
         &self,
         cache: &Stored<Cache>,

@@ -78,7 +78,7 @@ impl Member {
         };
         self.tell(shard, state, detail);
         self.report_metrics(cache, shard).await;
-        // A cluster's elections and a serverless cache's memory show only in polls.
+        // Cluster elections and a serverless cache's memory use can only be detected by polling.
         let needs_polls =
             cache.record.settings.cluster_mode || cache.record.settings.is_serverless();
         let is_linked = self

@@ -61,7 +61,7 @@ pub(super) struct OwnConnections {
 }
 
 impl OwnConnections {
-    /// Takes the answer of `CLIENT LIST`. Returns the number of users' connections.
+    /// Parses the reply to `CLIENT LIST`. Returns the number of users' connections.
     pub(super) fn count(&mut self, list: &str) -> usize {
         let is_own = |line: &&str| {
             field(line, ' ', "user=").is_some_and(|user| {

@@ -23,7 +23,7 @@ pub(crate) fn group_settings(
     Ok(group.map(|group| group.record.settings).unwrap_or_default())
 }
 
-/// The directives of a cache whose parameter group has these settings.
+/// The engine configuration directives of a cache whose parameter group has these settings.
 pub(crate) fn directives(cache: &Cache, set: &BTreeMap<String, String>) -> Vec<Directive> {
     if cache.settings.is_serverless() {
         return serverless_parameters(&engine_of(cache));

@@ -1,4 +1,4 @@
-//! Single values: their rules, and AWS's sentences for values that break them.
+//! Validation of single parameter values, with AWS's error messages.
 
 use quorate_base::{WindowFault, ZoneName, check_windows};
 use quorate_wire::query::Params;

@@ -82,7 +82,7 @@ impl Context<'_> {
         chosen.unwrap_or_else(|| region.ports.host(&region.name, endpoint, at, shared))
     }
 
-    /// Checks the key of a new cache or snapshot, and gives it the name to store.
+    /// Checks the KMS key of a new cache or snapshot, and resolves it to the name to store.
     pub(crate) fn bind_key(&self, settings: &mut Settings) -> Result<()> {
         if let Some(key) = &mut settings.kms_key {
             *key = quorate_kms::bind(self.catalog().view(), key)?;
@@ -90,7 +90,7 @@ impl Context<'_> {
         Ok(())
     }
 
-    /// Refuses a cache or a snapshot whose key is locked.
+    /// Refuses a cache or a snapshot whose KMS key is not enabled.
     pub(crate) fn require_key(&self, settings: &Settings) -> Result<()> {
         Ok(quorate_kms::require_usable(
             self.catalog().view(),
@@ -98,7 +98,7 @@ impl Context<'_> {
         )?)
     }
 
-    /// The request, for the tables of request parameters.
+    /// The request in the form that the table-driven parameter handling takes.
     pub(crate) fn request(&self) -> Request<'_> {
         Request {
             action: self.action,

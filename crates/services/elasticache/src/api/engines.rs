@@ -20,7 +20,7 @@ const SENTINEL_ZONES_MIN: usize = 2;
 
 const FIRST_VALKEY: &str = "7.2";
 
-/// An engine with the numbers of its version, to order by.
+/// A sort key: an engine and its version's numeric components.
 type VersionKey = (Engine, Vec<u64>);
 
 /// The engines that hosts report.
@@ -29,7 +29,7 @@ pub(crate) struct Engines {
     versions: BTreeMap<VersionKey, (String, BTreeSet<ZoneName>)>,
     zones_reported: BTreeSet<ZoneName>,
     sentinel_zones: BTreeSet<ZoneName>,
-    /// Whether every host's release can hide CONFIG.
+    /// Whether every host's release can hide the CONFIG command from clients.
     all_hide_config: bool,
     all_have_fronts: bool,
     /// The memory of each host, where it reports that.
@@ -157,7 +157,7 @@ impl Engines {
         })
     }
 
-    /// The version that runs for one that no host has, where the region allows that: the next higher one, or else the highest.
+    /// The installed version that substitutes for a missing one, if the region allows that: the next higher, or else the highest.
     fn substitute(&self, engine: Engine, asked: &str) -> Option<&str> {
         let is_meant = |version| begins_with(version, asked) || stands_for(engine, version, asked);
         if !self.takes_nearest || self.versions(engine).any(is_meant) {
@@ -170,7 +170,7 @@ impl Engines {
             .or(self.versions(engine).next())
     }
 
-    /// The version that users are told in place of the one that their request was resolved to.
+    /// The version to report to users, if a different installed version stands in for the requested one.
     pub(crate) fn told(
         &self,
         engine: Engine,
@@ -230,7 +230,8 @@ impl Engines {
         )))
     }
 
-    /// The bytes that a serverless cache can hold wherever its members are placed. Refuses while a node would lose its settings.
+    /// The bytes that a serverless cache can hold wherever its members are placed. Fails while a node runs a release without
+    /// serverless caches.
     pub(crate) fn serverless_capacity(&self) -> Result<u64> {
         let smallest = self.memory_bytes.iter().min().copied().flatten();
         smallest.map(capacity_of).ok_or_else(|| ElastiCacheError::InvalidCombination(String::from(
@@ -238,7 +239,8 @@ impl Engines {
 )))
     }
 
-    /// Whether a new cache can hide CONFIG: a Sentinel that does not know of it could not fail the cache over.
+    /// Whether a new cache can hide the CONFIG command from clients: a Sentinel of an earlier release could not fail the cache
+    /// over.
     pub(crate) fn hide_config(&self, context: &Context<'_>) -> bool {
         self.has_reported(context) && self.all_hide_config
     }

@@ -9,7 +9,7 @@ use quorate_wire::xml::Element;
 use crate::api::{Context, Reply, invalid};
 use crate::model::{Event, EventSource};
 
-/// The kinds of sources that clients may ask for; those without a model never match.
+/// The `SourceType` values that clients may filter by. Those for resources that Quorate lacks never match.
 const SOURCE_TYPES: [&str; 9] = [
     "cache-cluster",
     "cache-parameter-group",

@@ -10,7 +10,7 @@ use crate::offerings::find_node_type;
 
 const PAGE: &[&str] = &["Marker", "MaxRecords"];
 
-/// The table that has the settings of a cache.
+/// The table of request parameters for this kind of cache.
 #[must_use]
 pub fn table_of(kind: CacheKind) -> &'static Table {
     match kind {
@@ -26,7 +26,7 @@ fn is_node_type(name: &str) -> Result<(), String> {
     }
 }
 
-/// The rows that replication groups and cache clusters have in common.
+/// The request parameters that replication groups and cache clusters have in common.
 #[rustfmt::skip]
 const CACHES: &[Row] = &[
     acted(&["ApplyImmediately"], "M"),
@@ -90,7 +90,7 @@ const CLUSTERS: &[Row] = &[
     acted(&["ShowCacheClustersNotInReplicationGroups", "ShowCacheNodeInfo"], "L"),
 ];
 
-/// The tables of all resources.
+/// The tables of request parameters, one for each kind of resource.
 #[rustfmt::skip]
 pub static TABLES: [Table; 9] = [
     Table::new("replication groups", &[
@@ -167,11 +167,11 @@ pub static TABLES: [Table; 9] = [
     ]]),
 ];
 
-/// The table of snapshots.
+/// The request parameters of snapshots.
 pub(crate) static SNAPSHOTS: &Table = &TABLES[2];
-/// The table of serverless caches.
+/// The request parameters of serverless caches.
 pub static SERVERLESS: &Table = &TABLES[3];
-/// The table of serverless caches' snapshots.
+/// The request parameters of serverless caches' snapshots.
 pub(crate) static SERVERLESS_SNAPSHOTS: &Table = &TABLES[4];
 
 holder!(Settings as it {

@@ -21,7 +21,7 @@ use crate::offerings::{Parameter, find_parameter, parameters_of};
 const PARAMETERS_MAX: usize = 20;
 const SOURCES: [&str; 3] = ["user", "system", "engine-default"];
 
-/// A group by its name, stored or default.
+/// A parameter group that was looked up by name: a stored one or a default one.
 pub(crate) struct FoundGroup {
     pub(crate) name: String,
     pub(crate) family: String,
@@ -257,7 +257,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     Ok(Vec::new())
 }
 
-/// The group with this name.
+/// The parameter group with this name.
 pub(crate) async fn find(context: &Context<'_>, name: &str) -> Result<FoundGroup> {
     let id = name.to_ascii_lowercase();
     let mut defaults = Engines::read(context).await?.default_groups().into_iter();

@@ -131,7 +131,7 @@ pub(super) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
     .concat())
 }
 
-/// Adds the tags of the need's replication group.
+/// Adds the replication group's tags to a required permission, for policy conditions.
 ///
 /// # Errors
 /// When its record cannot be read.

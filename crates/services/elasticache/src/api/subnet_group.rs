@@ -103,7 +103,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     Ok(Vec::new())
 }
 
-/// A group that a cache may be put in, with its record when it is not the default.
+/// Looks up a subnet group. The default group has no stored record.
 pub(crate) async fn find(
     context: &Context<'_>,
     name: &str,
@@ -125,7 +125,7 @@ fn default_of(context: &Context<'_>) -> SubnetGroup {
     }
 }
 
-/// The VPC of a group, which may be gone by now.
+/// The VPC of a subnet group, which may have been deleted.
 pub(crate) fn vpc_of(context: &Context<'_>, name: &str) -> String {
     let group = context.catalog().view().read::<SubnetGroup>(name);
     let group =

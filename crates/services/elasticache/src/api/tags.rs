@@ -147,7 +147,7 @@ async fn of_cache(context: &Context<'_>, kind: Kind, id: &str, edit: Edit<'_>) -
     .await
 }
 
-/// Applies a request about a group to those members that have tags of their own.
+/// Applies a tag change of a replication group to the members that have their own tags.
 fn pass_on(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
     let added = read_tags(&context.params)?;
     let removed = context.params.list("TagKeys", "member");

@@ -47,7 +47,7 @@ fn plan_takeover(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     Some(change(world, stored, &record, &[], &what))
 }
 
-/// Says which slots each shard is to have, when shards came or are to go; ends that once each has them.
+/// Assigns each shard its target slots after shards were added or marked for removal, and ends the resharding once all have them.
 fn plan_resharding(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let mut record = stored.record.clone();
     let shards = &mut record.topology.shards;
@@ -91,7 +91,7 @@ fn plan_resharding(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     Some(change(world, stored, &record, &[], "slots will move"))
 }
 
-/// Lets the members of shards without slots leave; then the shards go.
+/// Removes the members of shards that have no slots left, and then the shards.
 fn plan_removal_of_shards(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let mut record = stored.record.clone();
     let leaving = going(&record);

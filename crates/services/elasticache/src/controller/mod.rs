@@ -1,4 +1,4 @@
-//! The controller: on the catalog's leader it takes the decisions about caches that are nobody else's.
+//! The cache controller, which runs on the catalog's leader.
 //!
 //! Places members, carries changes out step by step, keeps endpoints and statuses. Sentinel or the cluster elects a shard's
 //! primary. The controller chooses it where a cluster has too few primaries for a vote, or no Sentinel knows a replica.

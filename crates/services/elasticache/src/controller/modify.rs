@@ -60,7 +60,7 @@ pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
         Order::TestFailover(number) if !record.settings.cluster_mode => {
             return plan_test_failover(world, stored, *number);
         }
-        // Slots are moved before shards go, which only members can do.
+        // These operations are executed elsewhere. Removing shards first needs the members to migrate their slots.
         Order::TestFailover(_) | Order::Snapshot { .. } | Order::RemoveShards(_) => return None,
     };
     record.orders.remove(0);
@@ -94,8 +94,7 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Cache>) -> Option
     ))
 }
 
-/// Whether nothing is being restarted or handed over, and every member (but for those `named`) whose node is alive is what
-/// it should be.
+/// Whether no switchover is in progress, and every member on a live node, except those `named`, is in its desired state.
 fn is_well(world: &World, cache: &Cache, named: &[MemberNumber]) -> bool {
     let mut shards = cache.topology.shards.values();
     let unwell = unsettled(cache, &world.sights(cache));

@@ -36,7 +36,7 @@ pub(crate) fn plan_cache(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
         .or_else(|| plan_status(world, stored))
 }
 
-/// Tells that the cache's KMS key is locked, or is back.
+/// Emits an event when the cache's KMS key becomes unusable, or usable again.
 pub(crate) fn plan_key_lock(
     world: &World,
     stored: &Stored<Cache>,

@@ -13,8 +13,8 @@ use crate::model::{Cache, CacheKind, Member, MemberNumber, MemberState, Order, S
 /// node is away, and would come back empty anyway.
 const ONLY_NODE_REPLACE_AFTER_MS: u64 = 2_000;
 
-/// Places one member anew whose node has been away for too long, or leaves. A primary is waited for: Sentinel names another
-/// one, or, without automatic failover, nobody may.
+/// Moves one member off a node that has been down too long, or is leaving. A primary is not moved: Sentinel must replace it
+/// first, and without automatic failover nothing may.
 pub(crate) fn plan_replacement(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
 
@@ -48,7 +48,7 @@ pub(crate) fn plan_replacement(world: &World, stored: &Stored<Cache>) -> Option<
     None
 }
 
-/// The first member that is to be placed anew.
+/// The first member that needs a new node.
 fn lost_member(world: &World, cache: &Cache, shard: &Shard) -> Option<MemberNumber> {
     // A replica is made from the primary, which must be there.
     let has_source = shard

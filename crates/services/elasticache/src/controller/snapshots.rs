@@ -14,7 +14,7 @@ use crate::model::{
     SnapshotSource, SnapshotStatus, Status,
 };
 
-/// The next step of a snapshot that the cache's oldest order, or its deletion, asks for.
+/// Plans the next step of the snapshot that the cache's oldest queued operation, or its deletion, requires.
 pub(crate) fn plan_snapshot(
     world: &World,
     stored: &Stored<Cache>,
@@ -110,7 +110,7 @@ fn ended(cache: &Cache, taken: bool) -> Cache {
     cache
 }
 
-/// Orders the snapshot of the day.
+/// Queues the daily automated snapshot when it is due.
 pub(crate) fn plan_daily(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
     let automated = world
@@ -149,7 +149,7 @@ pub(crate) fn plan_daily(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
     Some(Plan { txn, what })
 }
 
-/// Lets go of the snapshot that a cache began with, once all of its first members run.
+/// Releases the snapshot that a cache was restored from, once all its initial members run.
 pub(crate) fn plan_restored(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
     cache.restore_from.as_ref()?;

@@ -1,4 +1,4 @@
-//! Groups without cluster mode whose primary is to change, or is gone and nobody could elect another.
+//! Controller-driven failovers and switchovers of replication groups without cluster mode.
 
 use quorate_control::{Plan, Stored};
 

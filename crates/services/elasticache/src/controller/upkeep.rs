@@ -19,7 +19,7 @@ const POLL_EVERY: Duration = Duration::from_secs(5);
 /// The most attempts at copying a snapshot.
 const COPIES_MAX: u32 = 5;
 
-/// Why a piece of work was not done.
+/// Why copying, exporting or removing a snapshot failed.
 #[derive(Debug, thiserror::Error)]
 enum UpkeepError {
     #[error(transparent)]
@@ -193,7 +193,7 @@ impl Maintenance {
         }
     }
 
-    /// Removes what the record names, and what attempts that failed left behind.
+    /// Deletes a snapshot's archive objects, including leftovers of failed attempts.
     async fn remove(&self, snapshot: &Stored<Snapshot>) -> Result<(), UpkeepError> {
         let record = &snapshot.record;
         if record.shards.is_empty() && self.archive.is_none() {
@@ -211,7 +211,7 @@ impl Maintenance {
         Ok(())
     }
 
-    /// Notes that work failed. A copy has a bound; removing goes on, as the space is in use until it is done.
+    /// Counts a failed snapshot task. A copy has a retry limit; a removal is retried until it frees the space.
     async fn note_failure(
         &mut self,
         term: u64,

@@ -149,7 +149,7 @@ impl World {
             .collect()
     }
 
-    /// The nodes as places for a member of this engine version.
+    /// The candidate nodes for placing a member with this engine version.
     pub(crate) fn places(&self, engine: Engine, version: &str) -> Vec<NodeFacts> {
         let shards = || {
             self.caches

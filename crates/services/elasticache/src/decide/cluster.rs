@@ -1,8 +1,7 @@
 //! Decides the next step of a member in cluster mode, by comparing the record with its engine's view of the cluster.
 //!
 //! Invariants
-//! - Slots are taken only when every member of the record is known here, and has had the time to say what it has, and
-//!   nobody has them.
+//! - A member claims slots only if it knows all recorded members, they have had time to gossip their slots, and none owns these.
 //! - A node with slots is forgotten only when it is gone and the member that is to have them leads elsewhere.
 //! - The record follows an election only when its epoch is newer than the last that was followed.
 //!
@@ -18,7 +17,8 @@ use crate::model::{Member, MemberNumber, MemberState, Shard, ShardNumber, SlotRa
 
 /// How long a crashed primary waits for another one to be elected before it leads again.
 pub const ELECTION_WAIT_MS: u64 = 30_000;
-/// How long all members must be known before slots that nobody seems to have are taken: longer than two rounds of the bus.
+/// How long all members must be known before slots that nobody seems to have are claimed: longer than two gossip rounds of the
+/// cluster bus.
 pub const KNOWN_MS_MIN: u64 = 3_000;
 /// Most slots that are moved per poll.
 const MOVES_MAX: usize = 256;
@@ -26,7 +26,7 @@ const MOVES_MAX: usize = 256;
 /// stay below the ports of nodes and of outgoing connections.
 const BUS_BELOW: u16 = 10_000;
 
-/// Where the bus of an engine that listens on `port` is.
+/// The cluster bus port of an engine that listens on `port`.
 #[must_use]
 pub fn bus_port(port: u16) -> u16 {
     port.saturating_sub(BUS_BELOW)
@@ -72,15 +72,15 @@ pub enum ClusterStep {
     Follow(ClusterNodeId),
     /// Take these slots.
     AddSlots(Vec<SlotRange>),
-    /// Take these slots, which every other shard has given away, whoever seems to have them.
+    /// Claim these slots, which every other shard has given up, even if gossip still shows an owner.
     TakeGiven(Vec<SlotRange>),
     /// Become primary without a vote.
     TakeOver,
     /// Become primary by a lossless failover.
     FailOver,
-    /// Take the user's order out of the record, then become primary.
+    /// Remove the user's `TestFailover` request from the catalog record, then become primary.
     TestFailover,
-    /// Move these slots, in this order, to the node there.
+    /// Migrate these slots, in this order, to the target node.
     Move {
         /// The slots.
         slots: Vec<u16>,
@@ -123,7 +123,7 @@ pub fn has_its_role(facts: &ClusterFacts<'_>) -> bool {
     }
 }
 
-/// Whether the engine also knows who has which slot.
+/// Whether the engine has its role, and also knows each slot's owner.
 #[must_use]
 pub fn is_formed(facts: &ClusterFacts<'_>) -> bool {
     let covered: usize = facts.nodes.iter().map(count_slots).sum();
@@ -276,7 +276,7 @@ impl<'a> Picture<'a> {
         found == Some(true)
     }
 
-    /// Whether the shard of a node's slots has a primary that leads without them.
+    /// Whether a stale node has been replaced: the shard assigned its slots has a responsive primary.
     fn is_succeeded(&self, node: &ClusterNode) -> bool {
         let mut shards = self.facts.topology.shards.values();
         let owner = shards.find(|shard| {
@@ -356,7 +356,7 @@ impl<'a> Picture<'a> {
     fn take_given(&self, lacks: &[SlotRange]) -> Option<ClusterStep> {
         let shards = self.facts.topology.shards.iter();
         let others = shards.filter(|(number, _)| **number != self.facts.own.0);
-        // A shard writes down what it has when it has given away the rest.
+        // A shard updates its recorded slots only after it has migrated the others away.
         let given = without(lacks, others.flat_map(|(_, shard)| &shard.slots).copied());
         (!given.is_empty()).then_some(ClusterStep::TakeGiven(given))
     }
@@ -373,7 +373,7 @@ impl<'a> Picture<'a> {
         self.take_given(&lacks).or_else(|| self.give(&spare))
     }
 
-    /// Moves the next of these slots that go to one shard.
+    /// Plans the migration of the next batch of these slots, all to one shard.
     fn give(&self, spare: &[SlotRange]) -> Option<ClusterStep> {
         // A slot that is half migrated goes first: its keys are in two places.
         let open = self.own.migrating.iter().map(|(slot, _)| *slot);

@@ -104,7 +104,7 @@ pub fn decide_upkeep(
     }
 }
 
-/// Whether the cache is to have a snapshot of this name taken.
+/// Whether the cache has a pending request for a snapshot of this name.
 fn is_taken_of(cache: &Cache, name: &str) -> bool {
     let ordered = |order: &Order| matches!(order, Order::Snapshot { name: n, .. } if n == name);
     let last = matches!(&cache.desired, Desired::Deleted { final_snapshot: Some(n) } if n == name);

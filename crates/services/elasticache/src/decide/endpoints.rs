@@ -1,9 +1,9 @@
-//! Where the endpoints of a cache lead.
+//! Decides the targets of a cache's endpoints.
 //!
 //! Invariants
 //! - The primary endpoint and the endpoints of members follow from the record alone: a node that is briefly silent loses no
 //!   connection.
-//! - Only the primary endpoint goes by the shard's epoch: a failover cuts no reader that stays with a replica.
+//! - Only the primary endpoint is fenced by the shard's epoch, so a failover does not disconnect clients of remaining replicas.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -168,7 +168,7 @@ fn main_endpoint(
             .next()
             .map_or(Epoch(1), |shard| shard.epoch);
         return Endpoint {
-            // Fronts tell their clients this address, so that all members tell the same one.
+            // Front proxies advertise this address to clients, so that all members report the same one.
             cluster: Some(ClusterConfiguration {
                 version: 1,
                 nodes: vec![at.on(gateway)],
@@ -196,13 +196,13 @@ fn main_endpoint(
     endpoint(at, target.into_iter().collect(), epoch)
 }
 
-/// Where the member is reached that takes the writes of a cache with one shard.
+/// The address of the member that accepts writes, in a cache with one shard.
 fn writer(cache: &Cache) -> Option<SocketAddr> {
     let shard = cache.topology.shards.values().next()?;
     serving(cache, shard.members.get(&shard.writer()?)?)
 }
 
-/// Where a member is reached, while it should serve.
+/// A member's address, if it should be serving.
 fn serving(cache: &Cache, member: &Member) -> Option<SocketAddr> {
     let wanted = cache.desired == Desired::Running && member.state == MemberState::Running;
     member.address.filter(|_| wanted)

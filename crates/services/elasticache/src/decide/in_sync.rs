@@ -18,7 +18,7 @@ pub fn responsive(shard: &Shard, followers: &[Follower]) -> BTreeSet<MemberNumbe
     members.filter(runs).collect()
 }
 
-/// The event about a change of the replicas in sync, if the shard gains or loses its protection by it.
+/// The event message if a change of the in-sync replicas gains or loses the shard's protection against a zone failure.
 #[must_use]
 pub fn protection_event(shard: &str, was_protected: bool, is_protected: bool) -> Option<String> {
     match (was_protected, is_protected) {

@@ -8,7 +8,8 @@
 //! - A recorded primary that may lack what it acknowledged, while others hold it, does not start before an election had its
 //!   time: replicas would copy what it lacks. Nor does one that lacks nothing, while Sentinels could elect another: it would
 //!   take writes beside that one, and lose them.
-//! - A watched primary restarts while Sentinels know a replica that follows it: they would elect one that lacks what came since.
+//! - A monitored primary delays its restart, for a bounded time, until the Sentinels know a replica that follows it. Otherwise
+//!   they could elect a stale one.
 
 use std::net::SocketAddr;
 
@@ -37,7 +38,7 @@ pub struct MemberFacts {
     pub own: Option<SocketAddr>,
     /// Whether Sentinels watch the shard, and there is a replica that they could promote.
     pub watched: bool,
-    /// A change of primary without loss is under way.
+    /// Whether a lossless switchover is in progress.
     pub coordinated: bool,
     /// Where this zone's Sentinel says that the primary is.
     pub sentinel: Option<SocketAddr>,
@@ -57,7 +58,7 @@ pub struct MemberFacts {
     pub contradicts_ms: u64,
     /// How long ago somebody else changed its running engine's role, if anybody did at the record's epoch.
     pub moved_ms: Option<u64>,
-    /// The record's `restarts`.
+    /// The record's `restarts` counter, which is incremented to request a restart.
     pub restarts: u32,
     /// How long its engine has been due to restart.
     pub due_ms: u64,
@@ -84,7 +85,7 @@ pub enum EngineFacts {
 /// A member's next step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemberStep {
-    /// End the engine, remove everything, leave the record.
+    /// Stop the engine, delete its data, and remove the member from the catalog record.
     Leave,
     /// End the engine and remove the data.
     Discard,
@@ -96,7 +97,7 @@ pub enum MemberStep {
     Replicate(Option<SocketAddr>),
     /// Supervise the running engine.
     Supervise,
-    /// Something has to happen elsewhere.
+    /// Wait for another component, for this reason.
     Wait(&'static str),
 }
 

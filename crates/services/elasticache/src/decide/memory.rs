@@ -1,6 +1,7 @@
 //! How much memory the engine of a serverless cache may use.
 //!
-//! The limit stays ahead of the data while the host has memory to spare. It never falls below the data for a neighbour's sake.
+//! The limit stays ahead of the data while the host has memory to spare. It never falls below the data to free memory for other
+//! processes.
 
 use crate::model::Serverless;
 
@@ -20,13 +21,13 @@ pub struct HostMemory {
     pub available_bytes: u64,
 }
 
-/// The most data that one cache can have on such a host. A save under writes can double an engine's memory.
+/// The most data that one cache can have on a host with this much memory. A save under writes can double an engine's memory.
 #[must_use]
 pub fn capacity_of(host_bytes: u64) -> u64 {
     host_bytes / 2
 }
 
-/// The next limit of an engine. `capacity` is that of the smallest host among the cache's members.
+/// Decides an engine's next memory limit. `capacity` is that of the smallest host among the cache's members.
 #[must_use]
 pub fn decide_memory(
     cache: &Serverless,

@@ -56,7 +56,8 @@ pub(crate) fn covers(ranges: &[SlotRange], slot: u16) -> bool {
         .any(|range| (range.first..=range.last).contains(&slot))
 }
 
-/// The parts of `ranges` outside `others`. Agents ask several times a second, so it does not go through single slots.
+/// The slots of `ranges` that are not in `others`. It works on ranges rather than single slots, because agents call it several
+/// times a second.
 pub(crate) fn without(
     ranges: &[SlotRange],
     others: impl IntoIterator<Item = SlotRange>,

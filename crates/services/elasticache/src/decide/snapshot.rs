@@ -105,8 +105,8 @@ fn decide_attempt(
     }
 }
 
-/// The member that was asked for, once it serves; else a replica that has everything, another one at each attempt; else the
-/// primary. AWS advises to take snapshots from replicas, as the save costs memory and time.
+/// Picks the member to snapshot: the requested one once it serves; else a fully synced replica, a different one per attempt; else
+/// the primary. AWS advises replicas, as a save costs memory and time.
 fn pick_member(
     shard: &Shard,
     asked: Option<MemberNumber>,
@@ -140,10 +140,11 @@ impl Taker {
     }
 }
 
-/// The object that a shard of a new cache begins with, and its size in bytes. None for a shard that gets its slots by resharding.
+/// The snapshot object that a new cache's shard is restored from, and its size in bytes. None for a shard that gets its slots by
+/// resharding.
 ///
 /// # Errors
-/// Why the snapshot has none that fits.
+/// If the snapshot has no object that fits this shard.
 pub fn decide_source<'a>(
     cache: &Cache,
     number: ShardNumber,

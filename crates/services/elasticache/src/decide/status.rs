@@ -18,7 +18,7 @@ pub struct StatusMove {
     pub message: Option<&'static str>,
 }
 
-/// The members that are not what the topology says, or do not run with the current settings. A member on a node that is away is
+/// The members that do not have their recorded role, or do not run with the current settings. A member on a node that is away is
 /// not one of them: it comes back with its node, or is placed elsewhere.
 #[must_use]
 pub fn unsettled(cache: &Cache, sights: &Sights) -> Vec<(ShardNumber, MemberNumber)> {
@@ -90,7 +90,7 @@ fn awaits_protection(cache: &Cache, sights: &Sights) -> bool {
     cache.settings.durable().is_some() && shards.any(awaits)
 }
 
-/// Decides the status that follows the present one, if another does. `seen`: see `is_guarded`.
+/// Decides the cache's next status, if it changes. `seen` has the reports of the Sentinels on live nodes.
 #[must_use]
 pub fn decide_status(cache: &Cache, sights: &Sights, seen: &[Watched]) -> Option<StatusMove> {
     let shards = || cache.topology.shards.values();

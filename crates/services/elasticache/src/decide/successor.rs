@@ -4,11 +4,11 @@
 //! and a primary that vanished before the Sentinels had discovered its replicas.
 //!
 //! Invariants
-//! - Nobody is named while the primary answers or loads, or while Sentinels may elect: only before they begin, or after they had
-//!   their time. One that knows a replica and has not promoted it by then never does: it refuses a replica that was long without
-//!   its primary.
-//! - Without automatic failover nobody is named unless a user asked for another primary.
-//! - Of those that lost the primary the furthest is named, and only once all that run have lost it: then no write that a
+//! - No successor is named while the primary answers or loads, or while Sentinels may elect: only before they begin, or after
+//!   they had their time. A Sentinel that knows a replica and has not promoted it by then never does: it refuses a replica that
+//!   was long without its primary.
+//! - Without automatic failover no successor is named unless a user asked for another primary.
+//! - The replica with the highest offset is named, and only once all running replicas have lost the primary: then no write that a
 //!   replica confirmed comes later.
 
 use std::cmp::Reverse;
@@ -23,7 +23,7 @@ use crate::model::{
     Cache, CacheKind, EngineState, MemberNumber, MemberReport, MemberState, Shard, Watched,
 };
 
-/// How long after a certain death a successor may be named at once. Sentinels and clusters begin to elect only later.
+/// How long after a primary's confirmed crash a successor may be named at once. Sentinels and clusters begin to elect only later.
 pub const AT_ONCE_MS: u64 = 2_000;
 /// The quorum of a Sentinel that starts no election.
 pub const ONLY_VOTES: u16 = u16::MAX;
@@ -43,7 +43,7 @@ const _: () = assert!(WHOLE_LOST_MS + 5_000 < ELECTION_WAIT_MS);
 /// The reports of a shard's members on live nodes.
 pub type Reports = BTreeMap<MemberNumber, MemberReport>;
 
-/// Whether Sentinels are to watch a shard, with somebody that they could promote.
+/// Whether Sentinels should monitor a shard, and it has a replica that they could promote.
 #[must_use]
 pub fn is_watched(cache: &Cache, shard: &Shard) -> bool {
     cache.kind == CacheKind::ReplicationGroup
@@ -82,8 +82,8 @@ pub fn may_start_election(shard: &Shard, zone: &ZoneName, down_ms: u64) -> bool 
     down_ms >= HEAD_START_MS || first.is_none_or(|first| first == *zone)
 }
 
-/// Whether a Sentinel has to be told anew where the primary is. Told of one that was gone, it never heard of a replica, and
-/// would not see that another one leads.
+/// Whether a Sentinel must be given the current primary's address. If it was pointed at a dead one, it never discovered any
+/// replica, and cannot notice the new primary.
 #[must_use]
 pub fn is_blind(seen: Watched, at: SocketAddr, primary: SocketAddr) -> bool {
     seen.down && seen.replicas == 0 && at != primary
@@ -115,8 +115,8 @@ pub fn decide_heir(shard: &Shard, reports: &Reports) -> Option<MemberNumber> {
     })
 }
 
-/// Whether a shard has a primary without an engine, or on a node that is away. One that came back as a replica, and has not
-/// everything, leads nobody either.
+/// Whether a shard has a primary without an engine, or on a node that is away. One that came back as a replica, with incomplete
+/// data, counts as gone too.
 #[must_use]
 pub fn is_primary_gone(shard: &Shard, reports: &Reports) -> bool {
     let leads_nobody = |report: &MemberReport| match report.engine {
@@ -180,7 +180,7 @@ pub fn saw_death(report: &MemberReport) -> bool {
     report.primary_lost && report.primary_dead && report.primary_lost_ms < AT_ONCE_MS
 }
 
-/// The furthest replica of a primary that has just died, once no replica can get more from it.
+/// The most advanced replica of a primary that has just died, once no replica can receive more from it.
 fn heir_of_the_dead(shard: &Shard, reports: &Reports) -> Option<MemberNumber> {
     let mut replicas = shard
         .replicas()
@@ -323,7 +323,7 @@ mod tests {
         assert_eq!(successor, Some(MemberNumber(3)), "the furthest");
     }
 
-    /// Nobody can elect, and the primary is about to lead again with what its disk has.
+    /// No Sentinel can hold an election, and the crashed primary is about to restart with possibly incomplete data.
     #[test]
     fn a_replica_that_lacks_nothing_leads_before_a_crashed_primary_does() {
         let down = || (1, report(EngineState::Down, 0, None));

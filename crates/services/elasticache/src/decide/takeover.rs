@@ -1,8 +1,9 @@
 //! Which replica of a cluster's shard is to lead without a vote.
 //!
 //! Invariants
-//! - Nobody is named while the primary answers, or while a vote may still come to something. None begins just after a certain death.
-//! - In a durable cache only a replica in sync is named, and the name stands while it is in sync: it may have begun to take over.
+//! - No replica is designated while the primary answers, or while an election may still succeed. No election begins right after a
+//!   confirmed crash.
+//! - In a durable cache only a replica in sync is designated, and stays so while it is in sync: it may have begun to take over.
 //! - The named member had a complete copy of the primary, and has the highest offset among such members.
 
 use std::cmp::Reverse;
@@ -24,8 +25,8 @@ const LAST_COPY_WAIT_MS: u64 = 20_000;
 /// The reports of each shard's members.
 pub type ShardReports = BTreeMap<ShardNumber, Reports>;
 
-/// The first shard whose `takeover` is to change, and what it is to be: who is to lead as the primary is gone, when not enough
-/// primaries are left for a vote or it came to nothing; nobody when the primary is there again.
+/// The first shard whose `takeover` must change, with the new value. A replica is designated if the primary is gone, and an
+/// election lacks a quorum or has failed. The designation is withdrawn when the primary returns.
 #[must_use]
 pub fn decide_takeover(
     topology: &Topology,
@@ -97,7 +98,7 @@ fn may_promote_now(shard: &Shard, reports: &Reports) -> bool {
 /// The most advanced of the members that have complete data and have considered the primary down for long enough. Waits for a
 /// member that may be ahead and has not reported the loss: it notices within two seconds, or still hears the primary.
 ///
-/// The recorded primary may be one of them: it was replaced, and its successor was gone before the record heard of it.
+/// The recorded primary may be a candidate: it was replaced, and its successor was gone before the record heard of it.
 fn successor(shard: &Shard, reports: &Reports, lost_ms_min: u64) -> Option<MemberNumber> {
     let runs = |number: &MemberNumber| {
         let member = shard.members.get(number);

@@ -12,16 +12,16 @@ pub fn may_lack(record: &Member, ended_in_order: bool) -> bool {
     record.state == MemberState::Running && !ended_in_order
 }
 
-/// Whether an engine that is about to start has everything. A replica that has never run as one has nothing: it must copy its
-/// primary before anybody counts on it.
+/// Whether an engine that is about to start has all acknowledged writes. A replica that has never run as one has nothing: it must
+/// sync from its primary first.
 #[must_use]
 pub fn starts_whole(record: &Member, ended_in_order: bool, is_replica: bool) -> bool {
     let begins = record.state != MemberState::Running && is_replica;
     !begins && !may_lack(record, ended_in_order)
 }
 
-/// Whether an engine has everything from here on, though it may have lost something before: a replica that has copied its
-/// primary, and a primary that the others copy. No other member was promoted with the writes that such a primary lost.
+/// Whether an engine counts as having complete data from now on, though it may have lost something before: a replica that has
+/// copied its primary, and a primary that the others copy. No other member was promoted with the writes that such a primary lost.
 #[must_use]
 pub fn becomes_whole(info: &ServerInfo, is_primary: bool) -> bool {
     match &info.replica {
@@ -56,8 +56,8 @@ pub fn has_its_epoch(info: &ServerInfo, is_primary: bool, primary: Option<Socket
 /// The epoch of the cluster whose writes an engine has: its own when it leads, its primary's when it has copied it. Offsets of
 /// different epochs do not compare: a replaced primary may have further, diverged writes.
 ///
-/// Its agent learns of a copy at its next poll. A new primary that dies before that may be followed by an engine without its
-/// first writes.
+/// The agent notices a completed sync only at its next poll. A new primary that dies before that may be followed by an engine
+/// without its first writes.
 #[must_use]
 pub fn copied_epoch(info: &ServerInfo, nodes: &[ClusterNode]) -> Option<u64> {
     let own = nodes.iter().find(|node| node.myself)?;

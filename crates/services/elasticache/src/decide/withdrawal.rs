@@ -1,4 +1,4 @@
-//! Decides whether a withdrawn node kills, freezes or keeps a primary whose data is only in memory.
+//! Decides whether an unhealthy (withdrawn) node kills, freezes or keeps a primary whose data is only in memory.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Withdrawal {

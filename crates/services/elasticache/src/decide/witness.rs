@@ -1,6 +1,7 @@
 //! Whether a failover would lose a write that `WAIT 1` confirmed, although a copy of it may return.
 //!
-//! Such a write is on the primary and on any one replica. So the furthest replica has it only if all of them can be compared.
+//! A write that `WAIT 1` confirmed is on the primary and on any one replica. So the most advanced replica has it only if all of
+//! them can be compared.
 
 use crate::model::{Member, MemberNumber, MemberState, Shard};
 
@@ -15,7 +16,8 @@ pub(crate) enum CopyState {
     Silent,
 }
 
-/// The replicas that must be compared. Those in the primary's zone fail with it, and the loss of one zone must not delay a failover.
+/// The replicas whose offsets must be compared before a failover. Those in the primary's zone fail with it, and the loss of one
+/// zone must not delay a failover.
 pub(crate) fn witnesses(shard: &Shard) -> Vec<MemberNumber> {
     let primary = shard.primary_member().and_then(Member::zone);
     let elsewhere = shard

@@ -6,7 +6,7 @@ use quorate_control::Record;
 
 use crate::model::{Engine, Tag, TokenHash};
 
-/// A user. Id in the catalog: its user id, in lower case. The user `default` is not stored until it is changed.
+/// A user. Id in the catalog: its user id, in lower case. The user `default` is built in, and not stored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct User {
     /// The name that clients give to AUTH.
@@ -49,7 +49,7 @@ pub enum UserStatus {
     Active,
     /// A change is on its way to the engines.
     Modifying,
-    /// On its way out.
+    /// Being deleted.
     Deleting,
 }
 

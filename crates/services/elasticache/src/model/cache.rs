@@ -1,4 +1,4 @@
-//! One cache: what was asked of it and where it stands.
+//! A cache's catalog record: its desired and observed state.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ pub struct Cache {
     pub status_detail: Option<String>,
     /// Shards, members, primaries, epochs.
     pub topology: Topology,
-    /// Where the primary endpoint, the configuration endpoint, or a lone node is: for the life of the cache.
+    /// The fixed address of the primary endpoint, the configuration endpoint, or a standalone node.
     #[serde(rename = "endpoint_port")]
     pub endpoint: EndpointAddress,
     /// Where the reader endpoint is, of a group without cluster mode.
@@ -45,7 +45,7 @@ pub struct Cache {
     pub reader: Option<EndpointAddress>,
     /// The password of the accounts that agents, replicas and Sentinels use.
     pub inner_password: String,
-    /// The snapshot that it begins with, until the first member has loaded it.
+    /// The snapshot to restore from, until the first member has loaded it.
     pub restore_from: Option<String>,
     /// Raised with each change of a Memcached cluster's nodes.
     pub configuration_version: u64,
@@ -58,7 +58,7 @@ pub struct Cache {
     /// Whether its engines hide CONFIG from clients, as ElastiCache's do: set at creation, if all hosts supported it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hides_config: bool,
-    /// Whether the controller has found its KMS key locked, and has said so in an event.
+    /// Whether the controller has found its KMS key not enabled, and has said so in an event.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_key_locked: bool,
 }
@@ -82,12 +82,12 @@ pub struct PendingChanges {
     pub apply_now: bool,
     /// `CacheNodeType`.
     pub node_type: Option<String>,
-    /// `Engine`: Redis becomes Valkey, at the version below.
+    /// `Engine`: Redis becomes Valkey, at the pending engine version.
     #[serde(default)]
     pub engine: Option<Engine>,
     /// `EngineVersion`.
     pub engine_version: Option<String>,
-    /// As [`Settings::version_asked`](crate::model::Settings), with that version.
+    /// The pending engine version as it is reported to users; see [`Settings::version_asked`](crate::model::Settings).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version_asked: Option<String>,
     /// `AutomaticFailoverEnabled`.
@@ -98,21 +98,21 @@ pub struct PendingChanges {
     /// `Durability`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub durability: Option<Durability>,
-    /// Nodes of a Memcached cluster that are to come and to go.
+    /// The Memcached nodes to add and to remove.
     pub nodes: Option<PendingNodes>,
 }
 
 /// A change of a Memcached cluster's nodes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingNodes {
-    /// Members that go into the topology, unplaced. Their endpoints are in the endpoint table already.
+    /// The members to add, without nodes yet. Their endpoints are already in the endpoint table.
     pub add: BTreeMap<MemberNumber, Member>,
-    /// Members that go.
+    /// The members to remove.
     pub remove: Vec<MemberNumber>,
 }
 
 impl PendingChanges {
-    /// Whether nothing waits.
+    /// Whether no change is pending.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         *self
@@ -123,7 +123,7 @@ impl PendingChanges {
     }
 }
 
-/// An operation that a user ordered once.
+/// A one-time operation that a user requested, queued until it is executed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Order {
     /// `RebootCacheCluster`: these members' engines restart.
@@ -139,10 +139,10 @@ pub enum Order {
     },
     /// Another member is to lead, without loss (`FAILOVER TO`).
     MakePrimary(ShardNumber, MemberNumber),
-    /// These members go (`DecreaseReplicaCount` that names them).
+    /// Remove these members, as `DecreaseReplicaCount` does.
     Remove(ShardNumber, Vec<MemberNumber>),
-    /// These shards go, once their slots are elsewhere (`ModifyReplicationGroupShardConfiguration`). Shards that come are
-    /// in the topology at once, unplaced and without slots.
+    /// Remove these shards once their slots have migrated (`ModifyReplicationGroupShardConfiguration`). Added shards enter the
+    /// topology at once, without nodes or slots.
     RemoveShards(Vec<ShardNumber>),
 }
 
@@ -151,7 +151,7 @@ pub enum Order {
 pub enum Desired {
     /// Engines run.
     Running,
-    /// Engines and data go, then the record; first a last snapshot of this name, if one was asked for.
+    /// Take the final snapshot if one is named, then delete engines and data, and then the record.
     Deleted {
         /// `FinalSnapshotIdentifier`.
         final_snapshot: Option<String>,

@@ -12,7 +12,7 @@ use quorate_control::Record;
 )]
 #[serde(rename_all = "lowercase")]
 pub enum Engine {
-    /// `redis-server` that is Redis.
+    /// Redis.
     #[default]
     Redis,
     /// `valkey-server`.
@@ -57,7 +57,7 @@ pub struct Host {
     /// Whether its Sentinels and agents know of caches that hide CONFIG: earlier versions do not.
     #[serde(default)]
     pub hides_config: bool,
-    /// Whether its agents know of fronts and of durable caches. Earlier versions would drop those settings from records.
+    /// Whether its agents support front proxies and durable caches. Earlier versions would drop those settings from records.
     #[serde(default)]
     pub has_fronts: bool,
     /// The host's memory. Earlier versions, which know no serverless caches, do not report it.

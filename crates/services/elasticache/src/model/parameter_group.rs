@@ -24,7 +24,7 @@ pub struct ParameterGroup {
     pub tags: Vec<Tag>,
 }
 
-/// How far one member's engine has taken the settings of its parameter group.
+/// The status of applying a parameter group to one member's engine.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ParametersApplied {
     /// The [`settings_digest`] of the settings that the engine was last given.

@@ -15,7 +15,7 @@ pub struct MemberReport {
     pub engine: EngineState,
     /// The shard's epoch that the agent goes by.
     pub epoch: Epoch,
-    /// The `restarts` at which the engine was started.
+    /// The value of the record's `restarts` counter when the engine was started.
     pub started: u32,
     /// Of a replica: its link to the primary.
     pub link: Option<ReplicationLink>,
@@ -54,7 +54,7 @@ pub enum EngineState {
     Down,
     /// Started; it loads what it has, or does not answer yet.
     Starting,
-    /// Answers, as a primary or as a node that knows no others.
+    /// Answers, as a primary or as a standalone node.
     Leading,
     /// Answers, as a replica.
     Following,

@@ -12,7 +12,7 @@ pub struct Serverless {
     pub storage_gb: UsageLimit,
     /// `ECPUPerSecond`.
     pub ecpus_per_second: UsageLimit,
-    /// The host that the API reported at creation, where the gateway reports another one than the endpoint's own.
+    /// The host name that the API reported at creation, if it differs from the endpoint's own address.
     pub host: Option<String>,
     /// Raised with each modification. Each member records the one that it has applied.
     pub generation: u64,
@@ -42,7 +42,7 @@ impl Serverless {
         u64::from(self.storage_gb.minimum.unwrap_or(0)) * GB_BYTES
     }
 
-    /// The memory that its owner allows it.
+    /// The user's maximum storage limit in bytes, if any.
     #[must_use]
     pub fn storage_bytes_max(&self) -> Option<u64> {
         self.storage_gb.ceiling().map(|gb| u64::from(gb) * GB_BYTES)

@@ -16,7 +16,7 @@ pub struct Settings {
     pub engine: Engine,
     /// As in `7.0.15`; one of the versions that hosts report.
     pub engine_version: String,
-    /// The version that was asked for, where `engine_version` stands for it: users are told this one.
+    /// The requested version, if `engine_version` substitutes for it. The API reports this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version_asked: Option<String>,
     /// As in `cache.t3.micro`.
@@ -25,13 +25,13 @@ pub struct Settings {
     pub cluster_mode: bool,
     /// Shards; 1 without cluster mode.
     pub shards: u16,
-    /// Replicas of each shard; nodes of a Memcached cluster less one.
+    /// The replicas per shard. For Memcached, the number of nodes minus one.
     pub replicas: u16,
     /// `AutomaticFailoverEnabled`.
     pub automatic_failover: bool,
     /// `MultiAZEnabled`.
     pub multi_az: bool,
-    /// Zones that were asked for, in the order of the members; may be shorter than they are.
+    /// The requested zones, in member order. There may be fewer zones than members.
     pub zones: Vec<ZoneName>,
     /// The port that was asked for; the endpoint's own port stands in the endpoint table.
     pub port_asked: u16,
@@ -127,7 +127,7 @@ impl Settings {
 pub enum Transit {
     /// No TLS.
     Off,
-    /// Clients choose. Members use TLS for new connections to each other.
+    /// Clients may connect with or without TLS. Members use TLS for new connections to each other.
     Preferred,
     /// Only TLS.
     Required,
@@ -217,7 +217,7 @@ pub enum Auth {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_optional: bool,
     },
-    /// The users of these groups.
+    /// Clients log in as users of these user groups.
     Users(Vec<String>),
 }
 

@@ -14,7 +14,7 @@ pub struct SubnetGroup {
     pub description: String,
     /// Subnets as given, each with the zone that it stands for.
     pub subnets: Vec<(String, ZoneName)>,
-    /// The VPC that another endpoint gave the subnets.
+    /// The subnets' VPC, as reported by the endpoint to which EC2 is forwarded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vpc: Option<String>,
     /// Tags.

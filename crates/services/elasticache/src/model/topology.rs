@@ -2,8 +2,8 @@
 //!
 //! Invariants
 //! - A shard's `epoch` grows with each change of its primary, and with nothing else.
-//! - With automatic failover `primary` follows what Sentinel (or the cluster) elected; `elected` is the newest of its
-//!   epochs that was taken over.
+//! - With automatic failover `primary` follows what Sentinel (or the cluster) elected; `elected` is the newest election epoch
+//!   that was recorded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -49,7 +49,7 @@ pub struct Shard {
     pub elected: u64,
     /// The highest number given to a member.
     pub last_member: u16,
-    /// A change of primary without loss that is under way.
+    /// The lossless switchover in progress, if any.
     pub coordinated: Option<Coordinated>,
     /// With cluster mode: the replica that is to lead without a vote, as too many primaries are gone for one.
     #[serde(default)]
@@ -117,18 +117,18 @@ pub struct Member {
     pub state: MemberState,
     /// Where its engine listens, chosen by its node at its first start and kept.
     pub address: Option<SocketAddr>,
-    /// Where its own endpoint is.
+    /// The address of the member's own endpoint.
     #[serde(rename = "endpoint_port")]
     pub endpoint: EndpointAddress,
-    /// Raised to have the node throw away what it has and begin anew.
+    /// Incremented to make the node discard the member's data and rebuild it.
     pub incarnation: u32,
     /// Raised to have its engine restarted with the current settings.
     pub restarts: u32,
-    /// The `restarts` that its engine was last started at.
+    /// The value of the `restarts` counter when the engine was last started.
     pub started: u32,
     /// When the controller placed it, or its state last changed.
     pub since: UnixMillis,
-    /// How far its engine has taken the parameter group.
+    /// The status of applying the parameter group to its engine.
     #[serde(default, skip_serializing_if = "ParametersApplied::is_default")]
     pub parameters: ParametersApplied,
     /// Its tags as a cache cluster, once they differ from its group's.
@@ -142,7 +142,7 @@ pub struct Member {
 pub enum MemberState {
     /// Asked for, or placed; its engine has not run yet.
     Placed,
-    /// Its engine has answered as what the topology says it is.
+    /// Its engine has responded in the role that the topology assigns.
     Running,
     /// The member is being removed: its node stops it and deletes its data, and then it leaves the record.
     Leaving,
@@ -219,7 +219,7 @@ impl Shard {
         members.filter(|(number, _)| Some(*number) != self.primary)
     }
 
-    /// The member whose engine listens there.
+    /// The member whose engine listens at this address.
     #[must_use]
     pub fn member_at(&self, address: SocketAddr) -> Option<MemberNumber> {
         let at = |member: &Member| member.address == Some(address);

@@ -38,7 +38,7 @@ impl Shard {
         self.coordinated.take()
     }
 
-    /// Asks for a change of primary without loss, unless one is under way.
+    /// Requests a lossless switchover, unless one is in progress.
     pub fn ask_to_lead(&mut self, to: MemberNumber, is_test: bool, now: UnixMillis) {
         if self.primary != Some(to) && self.coordinated.is_none() {
             self.coordinated = Some(Coordinated {

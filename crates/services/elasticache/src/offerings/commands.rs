@@ -32,7 +32,8 @@ const COMMANDS: &[&str] = &[
     "zrevrangebylex", "zrevrangebyscore", "zrevrank", "zscan", "zscore", "zunion", "zunionstore",
 ];
 
-/// Commands of Valkey 8.1 and later. Access strings name them whole, and `rename-commands` not at all.
+/// Commands of Valkey 8.1 and later. Access strings may name them only without a subcommand, and `rename-commands` cannot block
+/// them.
 const NEWEST: &[&str] = &[
     "commandlog",
     "delifeq",
@@ -67,8 +68,8 @@ const SUBCOMMANDS: &[&str] = &[
     "xgroup|destroy", "xgroup|help", "xgroup|setid", "xinfo|consumers", "xinfo|groups", "xinfo|help", "xinfo|stream",
 ];
 
-/// Whether an access string may name a command, or (as `config|get`) a command and what follows it. A first argument may
-/// be allowed of any command, and forbidden of none.
+/// Whether an access string may name a command, or (as `config|get`) a command and what follows it. A first argument that is not
+/// a subcommand can be allowed, but not denied.
 #[must_use]
 pub fn is_command(name: &str, allowed: bool) -> bool {
     let name = name.to_ascii_lowercase();

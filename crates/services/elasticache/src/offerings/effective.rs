@@ -19,8 +19,8 @@ pub struct Directive {
     pub live: bool,
 }
 
-/// All directives that parameters say, with the group's settings over the defaults of the engine's family. Ports,
-/// accounts, files and replication are none of them.
+/// The engine's configuration directives: the parameter group's settings over its family's defaults. Ports, accounts, files and
+/// replication are configured elsewhere.
 #[must_use]
 pub fn effective_parameters(
     engine: &EngineVersion,
@@ -116,7 +116,7 @@ fn redis(
             "rename-commands" | "reserved-memory" | "reserved-memory-percent" => continue,
             // One directive for each class of clients, below. The replicas' output buffer limit depends on the node type.
             name if name.starts_with("client-output-buffer-limit-") => continue,
-            // The older names of the same settings: the newer ones are in the table from version 7 on.
+            // Skip the old `ziplist` names where the family has their replacements, from version 7 on.
             name if name.contains("-ziplist-") && values.contains_key(listpack(name).as_str()) => {
                 continue;
             }

@@ -65,7 +65,7 @@ pub fn aws_version(engine: Engine, asked: &str) -> Option<String> {
     is_known.then(|| format!("{asked}{}", ".0".repeat(missing)))
 }
 
-/// The version that users are told in place of one that stands for it, in full as AWS writes it: `7.1.0`.
+/// The requested version to report when another one substitutes for it, in AWS's full form such as `7.1.0`.
 #[must_use]
 pub fn version_asked(engine: Engine, version: &str, asked: Option<&str>) -> Option<String> {
     let asked = asked.filter(|asked| stands_for(engine, version, asked))?;
@@ -163,7 +163,7 @@ mod tests {
         }
     }
 
-    /// Columns: engine, version of a host, asked for, told.
+    /// Columns: engine, installed version, requested version, reported version.
     #[test]
     fn a_version_stands_for_older_ones_of_its_family_and_for_that_of_aws() {
         let cases = [

@@ -8,7 +8,7 @@ use crate::model::{EngineState, MemberReport, ReplicationLink};
 
 pub(super) const MEMBERS: usize = 3;
 
-/// One engine, as far as it matters who has what.
+/// A model engine's data and replication state.
 #[derive(Debug, Clone)]
 pub(super) struct Data {
     pub(super) runs: bool,
@@ -21,13 +21,13 @@ pub(super) struct Data {
     pub(super) linked: bool,
     /// When the replication link broke. The engine reports that until it has a new link.
     pub(super) unlinked_since: Option<u64>,
-    /// Since when it has had everything: it followed, or served, since it started.
+    /// Since when the engine's data has been complete, because it synced or served after its start.
     pub(super) whole_since: Option<u64>,
     /// When it synced from its latest primary.
     pub(super) copied_since: u64,
     /// Whether its agent lets Sentinels promote it.
     pub(super) promotable: bool,
-    /// Steps until a copy of its primary is whole.
+    /// The simulation steps left until its full sync completes.
     copying: Option<u64>,
 }
 
@@ -136,7 +136,7 @@ pub(super) fn number(member: usize) -> u16 {
     u16::try_from(member).expect("few members") + 1
 }
 
-/// Followers copy, or go on copying.
+/// Starts or advances the replicas' full syncs.
 pub(super) fn replicate(
     all: &mut [impl AsMut<Data>],
     reached: [bool; MEMBERS],
@@ -178,7 +178,7 @@ pub(super) fn replicate(
     }
 }
 
-/// Writes at `leader`, and at all that copy it. Whether a replica of it has the write.
+/// Applies a write at `leader` and its replicas. Returns whether any replica got it.
 pub(super) fn write(all: &mut [impl AsMut<Data>], leader: usize, write: u32, now: u64) -> bool {
     let mut has = [false; MEMBERS];
     has[leader] = true;

@@ -20,12 +20,12 @@ pub(super) enum Fault {
     Unplugged,
     PowerLost,
     EngineKilled,
-    /// Its host starts anew.
+    /// The member's host reboots cleanly.
     StoppedInOrder,
 }
 
 impl Fault {
-    /// Whether nothing of the host's is left running.
+    /// Whether this fault stops every process on the host.
     pub(super) fn ends_all(self) -> bool {
         matches!(self, Fault::PowerLost | Fault::StoppedInOrder)
     }
@@ -75,7 +75,7 @@ impl Host {
         was_off && self.has_power()
     }
 
-    /// All is repaired from now on.
+    /// Ends all of the host's temporary faults.
     pub(super) fn calm(&mut self, now: u64) {
         self.off_until = self.off_until.map(|_| now);
         self.unplugged_until = None;

@@ -11,7 +11,7 @@ mod world;
 
 use world::Ran;
 
-/// Seeds that each build runs.
+/// The number of random seeds that a test run simulates by default.
 const SEEDS: u64 = 200;
 /// The number of seeds within which a broken rule must be detected.
 const BROKEN_SEEDS_MAX: u64 = 400;
@@ -20,7 +20,7 @@ fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-/// `SEED=n cargo test -p quorate-elasticache confirmed -- --nocapture` tells the story of one; `SEEDS=n` runs more. Answers how
+/// `SEED=n cargo test -p quorate-elasticache confirmed -- --nocapture` prints one seed's trace; `SEEDS=n` runs more. Returns how
 /// many changes of primary there were without an election.
 fn keeps_its_promises(run: impl Fn(u64) -> Ran) -> u64 {
     let mut confirmed = 0;

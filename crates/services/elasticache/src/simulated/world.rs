@@ -1,13 +1,13 @@
-//! How each world is played: a time of faults, then calm, then the verdict.
+//! Runs one simulation: a phase of faults, a recovery phase, and then the checks.
 
 use crate::model::Shard;
 use crate::simulated::data::{Data, MEMBERS};
 
-/// A step of a world.
+/// The duration of one simulation step.
 pub(super) const STEP_MS: u64 = 100;
-/// How long a node without a word counts as alive, in steps.
+/// How many simulation steps a silent node still counts as alive.
 pub(super) const LEASE: u64 = 30;
-/// For how many steps things break.
+/// The number of simulation steps during which faults are injected.
 const FAULTS: u64 = 900;
 /// The most steps that recovery may take after the faults.
 const RECOVERY_MAX: u64 = 1_200;
@@ -24,7 +24,7 @@ pub(super) struct Ledger {
 }
 
 pub(super) trait World {
-    /// Goes on for one step, in which something may break.
+    /// Advances the simulation by one step. With `faulty`, a fault may be injected.
     fn step(&mut self, faulty: bool);
     /// Repairs all hosts.
     fn calm(&mut self);
@@ -47,7 +47,7 @@ pub(super) struct Ran {
     pub(super) story: Vec<String>,
 }
 
-/// The primary, once it serves and everybody else has everything from it.
+/// The primary, once it serves and all replicas have caught up.
 fn well_led(world: &impl World) -> Option<usize> {
     let primary = usize::from(world.shard().primary?.0) - 1;
     let follows = |member: usize| {

@@ -1,4 +1,4 @@
-//! A client that follows what a cluster's engines tell it.
+//! A test client that follows the cluster's MOVED and ASK redirections.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -128,7 +128,7 @@ impl ClusterClient {
     }
 }
 
-/// Where an error sends a client, and whether only for this once.
+/// Parses a MOVED or ASK error: the target address, and whether the redirection is for one command only.
 fn redirection(failed: &str) -> Option<(SocketAddr, bool)> {
     let mut words = failed.split([' ', ':']).peekable();
     let asking = words.find_map(|word| match word.trim_matches(['"', '-']) {

@@ -236,7 +236,7 @@ async fn one_shard_forms_and_is_taken_over_with_tls() {
     region.stop().await;
 }
 
-/// The agents' account at an engine.
+/// Runs a command on an engine, logged in with the agents' account.
 fn as_agent(at: SocketAddr, args: &[&str]) -> String {
     let login = [
         "--user",
@@ -255,8 +255,8 @@ fn field(at: SocketAddr, name: &str) -> u64 {
     value.unwrap().trim().parse().unwrap()
 }
 
-/// A replica may have come to the epoch of its primary while the group was formed. Two engines that raise theirs above a third
-/// one's before they hear of each other stand there, too.
+/// A replica can have the same configuration epoch as its primary after the cluster forms. The test reproduces that by bumping
+/// both epochs before they gossip.
 async fn a_takeover_leaves_the_lost_primarys_epoch_behind() {
     let region = formed(2, false).await;
     let shard = region.shard(FIRST);
@@ -281,7 +281,7 @@ async fn a_takeover_leaves_the_lost_primarys_epoch_behind() {
     region.stop().await;
 }
 
-/// Without cluster mode, on hosts whose Sentinels do not run: the primary would lead again with what its disk has.
+/// Without cluster mode, on hosts whose Sentinels do not run: the primary would otherwise restart with possibly incomplete data.
 async fn a_replica_that_lacks_nothing_leads_where_no_sentinel_can_elect() {
     let region = Region::start().await;
     let mut group = record(1, 1, false);

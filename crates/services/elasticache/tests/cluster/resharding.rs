@@ -1,4 +1,4 @@
-//! Shards come and go: their slots move, with what is in them.
+//! Tests of adding and removing shards, which migrates slots with their keys.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::client::ClusterClient;
 use crate::region::{Region, new_shard};
 use crate::{FIRST, as_agent, cli, formed, is_available, slot_counts};
 
-/// Keys that are there before shards come and go.
+/// The number of keys written before resharding.
 const KEYS: usize = 3_000;
 
 async fn ask_for_shard(region: &Region, number: u16) {
@@ -49,7 +49,7 @@ async fn remove_shard(region: &Region, number: u16) {
     println!("a shard went in {} ms", took.as_millis());
 }
 
-/// Sets keys that replicas have.
+/// Writes the test keys, and waits until they are replicated.
 async fn fill(client: &mut ClusterClient) {
     for at in 0..KEYS {
         client.set(&format!("kept-{at}"), &at.to_string()).await;
@@ -132,7 +132,7 @@ pub(crate) async fn slots_that_nobody_has_come_to_who_is_to_have_them() {
     region.stop().await;
 }
 
-/// As after an election that brought a shard slots back that it had given away: what is in them is moved, not lost.
+/// An election can return slots to a shard that had given them away. Their keys must be migrated, not lost.
 pub(crate) async fn slots_that_came_back_are_moved_with_their_keys() {
     let region = formed(2, false).await;
     let mut client = region.client();
@@ -202,7 +202,7 @@ pub(crate) async fn shards_come_and_go_under_writes() {
     Arc::into_inner(region).unwrap().stop().await;
 }
 
-/// Writes one key after another, each a counter; each must be what was acknowledged last.
+/// Increments counters in turn until stopped, and checks each against its last acknowledged value.
 async fn write_on(mut client: ClusterClient, stop: CancellationToken) -> (u64, Duration) {
     const COUNTERS: u64 = 500;
     let mut writes = 0;

@@ -1,4 +1,4 @@
-//! One request: its plan, its client token and its page.
+//! Helpers for one request: the experiment definition (plan), the client token and pagination.
 
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ impl Request<'_> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
-    /// Builds the plan. Each given request parameter replaces that of the previous plan.
+    /// Builds the experiment's definition (plan). Each given request parameter replaces that of the previous plan.
     pub(super) fn plan(&self, before: Option<&Plan>) -> Result<Plan, Refusal> {
         let input = self.input;
         let given = object([
@@ -66,8 +66,8 @@ impl Request<'_> {
             .arn("fis", self.account, &format!("{kind}/{id}"))
     }
 
-    /// The id of what the request creates, and the request's digest. The id follows from the client token, so that two
-    /// attempts meet at one key of the catalog.
+    /// The id of what the request creates, and the request's digest. The id follows from the client token, so that a retry maps
+    /// to the same catalog record.
     pub(super) fn identity(&self, prefix: &str) -> Result<(String, String), Refusal> {
         let token = self.input.client_token.required_text()?;
         let body: Value = serde_json::from_slice(self.body)
@@ -108,7 +108,7 @@ pub(super) fn require_same(first: &str, again: &str) -> Result<(), Refusal> {
     )))
 }
 
-/// An object with the fields of another one, but for those that are null.
+/// Merges the non-null fields of `more` into a JSON object.
 pub(super) fn with(mut object: Value, more: Value) -> Value {
     if let (Value::Object(fields), Value::Object(more)) = (&mut object, more) {
         fields.extend(more.into_iter().filter(|(_, value)| !value.is_null()));

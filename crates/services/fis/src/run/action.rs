@@ -1,4 +1,4 @@
-//! One action of a running experiment: the fault, the watch over each resource, the undoing.
+//! Runs one action of an experiment: injects the fault, monitors each resource, and undoes the fault.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -1,7 +1,7 @@
 //! The life of one experiment, on the gateway that was asked to start it.
 //!
-//! Invariants: targets are in the record before any fault begins. The pulse is removed only after all faults were undone.
-//! A record that has ended does not change.
+//! Invariants: targets are in the record before any fault begins. The heartbeat record (pulse) is removed only after all faults
+//! were undone. A record that has ended does not change.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -147,7 +147,7 @@ impl Runner<'_> {
         })
     }
 
-    /// Sends this gateway's heartbeats. Returns when another one has ended the experiment.
+    /// Sends this gateway's heartbeats. Returns when another gateway has ended the experiment.
     async fn beat(&self) -> Trouble {
         let catalog = &self.region.catalog;
         let count = |pulse: &mut Pulse| {
@@ -192,7 +192,7 @@ impl Runner<'_> {
         }
     }
 
-    /// Writes the end with its verdict, and removes the pulse.
+    /// Records the experiment's final status and verdict, and removes its heartbeat record.
     async fn end(&self, status: Status, reason: &str) -> Result<(), Trouble> {
         let catalog = &self.region.catalog;
         let ended = retry(|| async {

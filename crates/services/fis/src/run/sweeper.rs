@@ -12,18 +12,18 @@ use crate::run::runner::Runner;
 use crate::world::Trouble;
 
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
-/// A gateway beats every second, and is considered gone after so long without a beat.
+/// A gateway sends a heartbeat every second, and is considered dead after this long without one.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
-/// The revision of each pulse, and when this gateway first saw it: clocks of two hosts are never compared.
+/// The revision of each heartbeat record, and when this gateway first saw it: clocks of two hosts are never compared.
 type Heard = BTreeMap<String, (Revision, Instant)>;
 
-/// Sweeps until the future is dropped.
+/// Keeps ending the experiments of dead gateways, until the future is dropped.
 pub(crate) async fn sweep(region: Arc<FisRegion>) {
     let mut heard = Heard::new();
     loop {
         tokio::time::sleep(SWEEP_EVERY).await;
-        // Nobody can beat without a quorum, so silence is counted anew after a failure.
+        // No heartbeat can be written without a catalog quorum, so the timeouts restart after a failure.
         heard = listen(&region, &heard).await.unwrap_or_else(|error| {
             tracing::warn!(%error, "the running experiments cannot be read");
             Heard::new()

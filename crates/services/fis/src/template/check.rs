@@ -1,4 +1,4 @@
-//! Validation of plans. Pure.
+//! Validation of experiment definitions (plans). Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -112,7 +112,7 @@ impl Plan {
         check_values(name, action)
     }
 
-    /// Checks that the actions' start dependencies let each of them start.
+    /// Checks that the actions' `startAfter` dependencies can all be satisfied.
     fn check_order(&self) -> Result<(), Refusal> {
         let mut started = BTreeSet::new();
         for _ in 0..self.actions.len() {

@@ -1,4 +1,4 @@
-//! The life of users, groups, roles and managed policies.
+//! The lifecycle operations of users, groups, roles and managed policies.
 
 use quorate_base::UnixMillis;
 use quorate_policy::Kind as PolicyKind;

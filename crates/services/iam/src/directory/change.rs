@@ -20,7 +20,7 @@ const DELETIONS_KEPT: usize = 5_000;
 const COPY_WAIT: Duration = Duration::from_secs(2);
 const COPY_EVERY: Duration = Duration::from_secs(5);
 
-/// A transaction that fails if another change comes first. The catalog's view is up to date afterwards.
+/// Begins a transaction that conflicts with any concurrent IAM change. The local catalog view is up to date afterwards.
 async fn take_turn(catalog: &Catalog) -> Result<Txn, CatalogError> {
     Ok(match catalog.read::<Turn>(TURN).await? {
         Some(turn) => Txn::new().replace(&turn, &Turn(turn.record.0.wrapping_add(1))),
@@ -43,7 +43,7 @@ impl Directory {
     /// Runs `edit` on the newest entities, and stores whatever it has changed.
     ///
     /// # Errors
-    /// Those of `edit`; no region has a quorum; the account is full.
+    /// If `edit` fails, no region has a quorum, or the account's size limit is reached.
     pub async fn change<T>(&self, edit: impl Fn(&mut Account) -> Result<T>) -> Result<T> {
         let (answer, has_changed) = retry(|| async {
             let (catalog, txn) = self.first_available().await?;
@@ -105,7 +105,7 @@ impl Directory {
         Ok(Some(txn))
     }
 
-    /// Brings regions that were away up to date, until the future is dropped.
+    /// Replicates IAM changes to regions that missed them, until the future is dropped.
     pub async fn keep_copying(self: Arc<Self>) {
         while self.catalogs.len() > 1 {
             tokio::time::sleep(COPY_EVERY).await;
@@ -133,7 +133,7 @@ impl Directory {
         }
     }
 
-    /// Adds the writes that give a catalog the newest entries, without the oldest marks of deletions.
+    /// Adds the writes that give a catalog the newest entries, without the oldest deletion tombstones.
     fn lacking(&self, catalog: &Catalog, mut txn: Txn) -> Result<Txn, CatalogError> {
         let mut newest = Vec::from_iter(self.state()?.newest.clone());
         newest.sort_by_key(|(_, entry)| std::cmp::Reverse(entry.stamp));

@@ -16,7 +16,7 @@ use crate::session::Session;
 
 const CACHED_MAX: usize = 1_024;
 
-/// A key that can sign.
+/// An access key with its secret and permissions.
 pub struct AccessKey {
     /// The access key id.
     pub id: String,

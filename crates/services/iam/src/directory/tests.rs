@@ -1,4 +1,4 @@
-//! Sessions, and regions that were away.
+//! Tests of temporary sessions, and of regions that missed IAM changes.
 
 use quorate_base::AccountId;
 use quorate_control::Catalog;

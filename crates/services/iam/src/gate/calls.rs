@@ -1,4 +1,4 @@
-//! A call of one of Quorate's own services.
+//! Authorizes and records calls to Quorate's own services.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -27,7 +27,7 @@ const TEXT_BYTES_MAX: usize = 4_096;
 /// The most rounds of resource lookups for one permission: one in a replica's region, then one in its KMS key's region.
 const LOOKUP_ROUNDS_MAX: usize = 2;
 
-/// The setting `policies`.
+/// How IAM policies are enforced: the `policies` setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Enforcement {
@@ -95,8 +95,8 @@ pub(super) struct Case<'a> {
 }
 
 impl Gate {
-    /// A gate for at least one region. With `records_data`, changes of items and SQL statements leave records too.
-    /// Without `owners`, a call whose needs have a lookup is refused.
+    /// Starts authorization for one or more regions. With `records_data`, item writes and SQL statements are audited too. Without
+    /// `owners`, a call is refused if its permissions need a resource lookup.
     #[must_use]
     pub fn start(
         regions: Vec<(RegionName, Catalog)>,
@@ -143,7 +143,7 @@ impl Gate {
             || (self.records_data && operation.effect == Effect::DataChange)
     }
 
-    /// The service's answer, or a refusal in its protocol.
+    /// Authorizes a call and passes it to its service, or returns a denial in that service's protocol.
     pub fn call<'a>(
         &'a self,
         caller: &'a Caller,
@@ -233,7 +233,7 @@ impl Gate {
     /// away.
     ///
     /// # Errors
-    /// The policies refuse it.
+    /// If the policies deny the operation.
     pub async fn permit(
         &self,
         caller: &Caller,

@@ -60,10 +60,10 @@ fn by_method(method: &Method) -> Operation {
 
 impl Gate {
     /// Authorizes a call that goes to another endpoint, under the operator's key. Its resources are not known here. Returns its
-    /// record, if it is to have one.
+    /// audit record, if it is to have one.
     ///
     /// # Errors
-    /// The policies refuse it.
+    /// If the policies deny the call.
     pub fn admit_forwarded(
         &self,
         caller: &Caller,

@@ -129,7 +129,7 @@ impl Input {
         Ok(vec![statement])
     }
 
-    /// Every dimension that the request shows or tests.
+    /// Every dimension that the request returns or filters by.
     pub(super) fn dimensions(&self) -> Result<Vec<&'static Dimension>, Refusal> {
         let queries = self.queries()?;
         let mut all = self.details()?;

@@ -37,7 +37,7 @@ impl Request<'_> {
             .ok_or_else(|| Refusal::NotFound(format!("Alias {} is not found.", self.arn(name))))
     }
 
-    /// The id of the key that gets an alias, and a transaction that holds the key.
+    /// The id of the key that gets an alias, and a transaction that requires the key to be unchanged.
     fn alias_target(&self) -> Result<(String, Txn), Refusal> {
         let key = self.living_key(&self.input.target_key_id)?;
         if self

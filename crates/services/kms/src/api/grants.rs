@@ -1,4 +1,4 @@
-//! Grants. They count at once, so a grant's token only names it for `RetireGrant`.
+//! KMS grants. They take effect at once, so a grant's token only names it for `RetireGrant`.
 
 use std::collections::BTreeMap;
 
@@ -99,7 +99,7 @@ impl Request<'_> {
         Ok(json!({ "GrantId": id, "GrantToken": format!("{}.{id}", stored.id) }))
     }
 
-    /// The key and the id of the grant that is to end.
+    /// The KMS key and the id of the grant to retire or revoke.
     pub(super) fn named_grant(&self) -> Result<(Stored<KmsKey>, &str), Refusal> {
         let token = self.input.grant_token.text();
         let (key, id) = match token.and_then(|token| token.split_once('.')) {

@@ -27,7 +27,7 @@ pub(super) struct Request<'a> {
     pub(super) operation: Op,
     pub(super) catalog: &'a Catalog,
     pub(super) input: &'a Input,
-    /// Whether another endpoint has the rest of KMS.
+    /// Whether KMS calls that are not served here are forwarded to another endpoint.
     pub(super) is_forwarded: bool,
 }
 
@@ -153,7 +153,7 @@ impl Request<'_> {
         Ok(json!({}))
     }
 
-    /// Whether the front door joins the answer to the other endpoint's first page.
+    /// Whether the gateway merges this listing with the first page from the forwarded KMS endpoint.
     pub(super) fn is_joined(&self) -> bool {
         self.is_forwarded && self.input.key_id.get().is_none()
     }

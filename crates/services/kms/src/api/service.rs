@@ -1,4 +1,4 @@
-//! The service: from a call to its operation, and the side that answers where KMS is forwarded.
+//! Dispatches KMS calls, and decides which are served here when KMS is forwarded.
 
 use std::collections::BTreeMap;
 
@@ -142,7 +142,8 @@ impl Api for KmsService {
     }
 
     fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
-        // The other endpoint may know a region that we do not. An error of our catalog comes again in the call.
+        // The forwarded endpoint may know a region that we do not. A catalog error is ignored here, as the call itself will hit
+        // it again.
         self.read(parsed)
             .map_or(Side::There, |request| side(&request).unwrap_or(Side::Here))
     }

@@ -1,7 +1,7 @@
 //! Archives the local primary's WAL or binlog. The log written since the last poll becomes one file of the archive.
 //!
 //! Invariants
-//! - A run claims the backup in the catalog before it stores anything; from then on no file of an earlier run counts.
+//! - An archiver run claims the backup in the catalog before it stores anything; from then on no file of an earlier run counts.
 //! - A file counts once the catalog says so, after it was stored; the next one follows it without a gap.
 //! - An engine retains a bounded amount of log for the archive. If archiving fails for long, the chain ends, and the reason is
 //!   recorded.
@@ -36,9 +36,9 @@ use crate::model::{
 const POLL_EVERY: Duration = Duration::from_secs(5);
 /// Pause after a failure.
 const PAUSE: Duration = Duration::from_secs(10);
-/// Pause before another chain begins: a cause that lasts must not make a flood of them.
+/// The delay before a new log chain begins after a gap, so that a persistent fault does not create a flood of chains.
 const PAUSE_AFTER_GAP: Duration = Duration::from_secs(1);
-/// How many files a folder of the archive has: old log goes by folders.
+/// The most log files in one archive folder. Retention deletes whole folders.
 const FOLDER_FILES_MAX: u64 = 512;
 /// The archiving lag at which the unarchived log is given up.
 const BEHIND_BYTES_MAX: u64 = 1 << 30;
@@ -109,11 +109,11 @@ struct Run {
     ended: String,
 }
 
-/// The log of an engine that leads.
+/// A primary's WAL or binlog, as the archiver reads it.
 #[derive(Clone)]
 struct LogSource {
     server: Server,
-    /// The name of the copy that the engine runs on.
+    /// The id of the data copy that the engine runs on.
     copy: String,
 }
 
@@ -326,7 +326,7 @@ impl Run {
             .any(|(_, snapshot)| snapshot.created_at > self.folder_since))
     }
 
-    /// Stores one file, and counts it.
+    /// Uploads one log file to the archive, and records it in the catalog.
     async fn store(
         &mut self,
         what: Logged<LogPlace>,
@@ -373,7 +373,7 @@ impl Run {
             .archive
             .store_file(&run.file(file.number).parse()?, &self.scratch)
             .await;
-        // The next one is written anew; a leftover only costs disk space.
+        // The next log file gets a fresh scratch file; a leftover only costs disk space.
         fs::remove_file(&self.scratch).map_err(EngineError::io("remove a piece of the log"))?;
         match stored {
             // If the object exists, an earlier reply was lost: only this run uses the name.

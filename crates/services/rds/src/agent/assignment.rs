@@ -81,7 +81,7 @@ impl Assignment {
         }))
     }
 
-    /// The keys whose changes a member acts on at once. Its poll finds all others.
+    /// The catalog keys whose changes wake this member at once. Other changes are found by polling.
     pub(crate) fn inputs(&self) -> Vec<String> {
         let instance = self.instance();
         let mut keys = vec![
@@ -112,7 +112,7 @@ impl Assignment {
             .map_err(|e| StepError::Configuration(e.to_string()))
     }
 
-    /// As `wanted`, as if the group did not set these parameters.
+    /// The desired engine parameters, ignoring the parameter group's values for these names.
     pub(crate) fn wanted_without(
         &self,
         names: &BTreeSet<String>,
@@ -235,7 +235,7 @@ fn guards_commits(host: &AgentHost, resource_id: &str) -> bool {
         .is_some_and(|server| server.guards_commits())
 }
 
-/// The endpoint that a record asks for, when it is not the one that the catalog has.
+/// The endpoint record that the instance should have, if it differs from the stored one.
 fn endpoint_of(
     host: &AgentHost,
     id: &str,

@@ -1,4 +1,4 @@
-//! Cancel requests, handed on only where they do no harm.
+//! Forwards PostgreSQL cancel requests, but only when that is safe.
 //!
 //! A backend that is cancelled while it waits for its standby reports success although only the primary has the commit. So the
 //! relay does not pass cancel requests through: it asks the node, which checks the backend first.
@@ -13,7 +13,7 @@ use quorate_region::transport::{Requester, Router};
 use crate::agent::host::AgentHost;
 use crate::model::Instance;
 
-/// The method's name among the calls between processes.
+/// The RPC method for cancel requests.
 pub const CANCEL_METHOD: &str = "rds.cancel";
 
 /// Hands a cancel request to a member's engine.

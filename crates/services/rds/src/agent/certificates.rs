@@ -16,7 +16,7 @@ const DOING: &str = "make a certificate";
 /// Keeps a member's certificates up to date while replicas come and go.
 #[derive(Default)]
 pub struct Certificates {
-    /// The facts of the last poll. The files, and a server that has started since, are at least as new.
+    /// The trust settings at the last poll. The files, and a server that has started since, are at least as new.
     current: Option<Trust>,
     /// The directory's revision at the last poll: a new host adds a name.
     directory: Option<Revision>,

@@ -1,4 +1,4 @@
-//! Keeps members out of the reserve of their node's disk (`decide::disk`).
+//! Keeps engines from using their node's reserved disk space (`decide::disk`).
 
 use std::path::Path;
 
@@ -34,7 +34,7 @@ pub fn disk_of(path: &Path) -> Option<Disk> {
 }
 
 impl Member {
-    /// Whether a follower reports its disk as full. A standby does so if it has no space to lead.
+    /// Whether a follower reports its disk as full. A standby does so if it has too little space to be promoted.
     pub(super) fn follower_lacks_space(&self, facts: &MemberFacts) -> bool {
         if facts.is_replica {
             return self.data.is_disk_full;

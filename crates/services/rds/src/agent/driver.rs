@@ -18,7 +18,7 @@ use crate::model::{EngineState, EventCategory, MemberReport, Status, reported_na
 /// How long engines have to shut down cleanly when the node stops.
 const NODE_STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Why a step was not done. It is tried again.
+/// Why a reconcile step failed. The step is retried.
 #[derive(Debug, thiserror::Error)]
 pub enum StepError {
     /// An operation on the engine, its folder or its tools failed.
@@ -36,7 +36,7 @@ pub enum StepError {
     /// No engine on this host can run the data; with the remedy.
     #[error("{0}")]
     Version(String),
-    /// This host lacks something.
+    /// This host lacks a prerequisite for running the engine.
     #[error("{0}")]
     Host(String),
 }
@@ -65,7 +65,7 @@ impl Driven for Member {
     type Error = StepError;
 
     async fn poll(&mut self) -> Result<Progress, StepError> {
-        // An iteration that returns before its step gives up its place in the queue.
+        // An iteration that returns before its step gives up its place in the node's queue for heavy work.
         let mut turn = self.turn.take();
         self.encrypted_folder.unlock().await?;
         self.notice_exit();
@@ -96,7 +96,7 @@ impl Driven for Member {
             // The data has changed state, so the pending upgrade no longer applies.
             self.upgrading = None;
         }
-        // No commit waits for the second standby, so its readers may finish.
+        // No commit waits for the asynchronous second standby, so its readers may finish.
         let stops_reader = matches!(step, MemberStep::Realign(_))
             && assignment.instance().topology.second.as_ref() == Some(&self.host.config.node);
         if stops_reader && self.awaits_proxies(&assignment).await? {
@@ -230,10 +230,10 @@ impl Member {
     }
 }
 
-/// The kind of permit that a step needs, if it is heavy.
+/// The kind of permit that a step needs from the node's queue for heavy work, if any.
 fn work_of(step: &MemberStep, facts: &MemberFacts) -> Option<Work> {
     match step {
-        // An in-sync standby skips the queue: commits wait for it, and its primary drops it if it is late.
+        // An in-sync standby skips the queue for heavy work: commits wait for it, and its primary drops it if it is late.
         MemberStep::StartFollower(_) if facts.leads || facts.in_sync => None,
         MemberStep::StartLeader | MemberStep::StartFollower(_)
             if facts.ever_served && (facts.leads || facts.is_replica) =>

@@ -59,7 +59,7 @@ pub(crate) trait InstanceEngine: Sync {
         assignment: &Assignment,
     ) -> Result<Option<LogEnd>, StepError>;
 
-    /// Whether `archived` is a place in this copy's own log, and the files end before it.
+    /// Whether `archived` is a position in this copy's own log, and the files end before it.
     async fn ends_before(
         &self,
         member: &Member,
@@ -76,7 +76,7 @@ pub(crate) trait InstanceEngine: Sync {
         without: &BTreeSet<String>,
     ) -> Result<Engine, StepError>;
 
-    /// One round of making a follower's data.
+    /// Starts or continues copying the primary's data to build a standby or replica.
     async fn copy(
         &self,
         member: &mut Member,
@@ -93,7 +93,7 @@ pub(crate) trait InstanceEngine: Sync {
         to: &UpstreamFacts,
     ) -> Result<(), StepError>;
 
-    /// One round of a follower on whose copy no server starts: it is copied again, like one that gets no stream.
+    /// Polls a standby or replica whose server fails to start. Its data is copied afresh, as when replication stalls.
     async fn watch_unstarted(
         &self,
         member: &mut Member,
@@ -101,7 +101,7 @@ pub(crate) trait InstanceEngine: Sync {
         facts: &MemberFacts,
     ) -> Result<Progress, StepError>;
 
-    /// Makes a database of a snapshot that was stored unprepared.
+    /// Runs the backup tool's prepare phase on a snapshot that was stored without it.
     async fn prepare_copy(
         &self,
         member: &Member,
@@ -173,8 +173,8 @@ pub(crate) trait InstanceServer: SqlServer {
         facts: &MemberFacts,
     ) -> Result<(), StepError>;
 
-    /// Whether this attempt at a snapshot goes without a copy on the node's disk. A slow archive can make a stream fail, as the engine
-    /// keeps only so much log for it.
+    /// Whether this attempt at a snapshot streams to the archive, without staging a copy on the node's disk. A slow archive can
+    /// make a stream fail, as the engine keeps only so much log for it.
     fn streams_snapshot(&self, member: &Member, snapshot: &Snapshot)
     -> Result<bool, SnapshotError>;
 

@@ -1,4 +1,4 @@
-//! Passes the node's lease on to the guard of a primary that could be replaced.
+//! Forwards the node's lease to the supervisor process (guard) that fences a replaceable primary.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::agent::engine::Server;
 use crate::agent::host::AgentHost;
 use crate::model::Instance;
 
-/// The guard's deadline for a lease that ends at `until`.
+/// The deadline at which the supervisor process (guard) fences the engine, for a lease that ends at `until`.
 pub(crate) fn deadline(until: Option<Instant>) -> Deadline {
     let left = until.map_or(Duration::ZERO, |until| {
         until.saturating_duration_since(Instant::now())
@@ -20,7 +20,8 @@ pub(crate) fn deadline(until: Option<Instant>) -> Deadline {
     Deadline::after(left)
 }
 
-/// Tells the guard each new end of the lease, in a task of its own: a slow step must not let the lease run out.
+/// Sends each lease renewal to the engine's supervisor process (guard), in a task of its own: a slow step must not let the lease
+/// run out.
 pub(super) async fn forward_lease(
     host: Arc<AgentHost>,
     resource_id: String,
@@ -32,8 +33,8 @@ pub(super) async fn forward_lease(
     loop {
         let is_fenced = *fenced.borrow_and_update();
         let end = *until.borrow_and_update();
-        // Past the last deadline, the guard has frozen the engine. A renewal updates the view, so any promotion meanwhile is
-        // visible.
+        // Past the last deadline, the supervisor process (guard) has frozen the engine. A renewal updates the view, so any
+        // promotion meanwhile is visible.
         if given.is_some_and(|given| given <= Instant::now()) {
             if !is_primary(&host, &resource_id) {
                 server.process().kill().await;

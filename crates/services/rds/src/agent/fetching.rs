@@ -33,7 +33,7 @@ impl Member {
         Ok(self.paths.take_image()?)
     }
 
-    /// Fetches a snapshot's data. It lies beside what the member has until it is taken.
+    /// Fetches a snapshot into a staging folder beside the member's data, and returns that folder.
     pub(super) async fn fetch(
         &self,
         assignment: &Assignment,
@@ -106,7 +106,7 @@ impl AgentHost {
         Ok(false)
     }
 
-    /// Gives the data to the engines' account, and syncs it.
+    /// Makes the engines' OS user the owner of the data, and fsyncs it.
     async fn hand_over(&self, place: &MemberPaths) -> Result<(), SnapshotError> {
         let data = place.data();
         let account = self.account.clone();

@@ -11,7 +11,7 @@ use crate::model::{EngineState, Order};
 use crate::proxies::Interruption;
 
 impl Member {
-    /// One round: follow the right upstream, with the right parameters, and say how far behind.
+    /// One supervision pass of a standby or replica: reconciles its upstream and parameters, and reports its lag.
     pub(crate) async fn supervise_follower(
         &mut self,
         assignment: &Assignment,
@@ -118,7 +118,7 @@ impl Member {
         Ok(Some(Progress::Done))
     }
 
-    /// Opens a read replica's endpoint; restarts its engine on order.
+    /// Opens a read replica's endpoint; restarts its engine when a reboot was requested.
     pub(super) async fn open_replica(
         &mut self,
         assignment: &Assignment,

@@ -32,7 +32,7 @@ pub(super) async fn send_rest(instance: &Instance, server: &Server) -> Result<()
     Ok(())
 }
 
-/// Waits until the standby that is to lead has lost its stream. One that cannot tell is promoted all the same.
+/// Waits until the standby to be promoted has lost its replication stream. If that cannot be determined, it is promoted anyway.
 pub(super) async fn receive_rest(instance: &Instance, server: &Server) {
     let until = Instant::now() + RECEIVING_MAX;
     while is_planned(instance) && Instant::now() < until {

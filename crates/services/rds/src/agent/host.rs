@@ -28,13 +28,13 @@ const UNBROKEN: &str = "no holder of the lock panics";
 pub struct AgentConfig {
     /// The node.
     pub node: NodeId,
-    /// Whose resources these are, for ARNs in events.
+    /// The region and account that own the resources, for ARNs in events.
     pub owner: ResourceOwner,
     /// Where engines listen.
     pub engine_ip: IpAddr,
-    /// Addresses and names under which gateways offer endpoints: they stand in the engines' certificates.
+    /// The addresses and host names of the gateways' endpoints, which go into the engines' TLS certificates.
     pub endpoint_names: Vec<String>,
-    /// The folder of this node's copies.
+    /// The folder with this node's data directories of DB instances.
     pub folder: PathBuf,
     /// The folder of this node's members of clusters, for their logs.
     pub clusters: PathBuf,
@@ -61,7 +61,7 @@ pub struct AgentHost {
     pub issuer: EngineIssuer,
     /// The account that engines run as.
     pub account: EngineAccount,
-    /// The guard process that the node starts its engines through.
+    /// The supervisor program (guard) through which the node starts its engines.
     pub guard: GuardProgram,
     /// The engines found on the host, which may become more while the node runs.
     installs: RwLock<Arc<Installs>>,
@@ -135,7 +135,7 @@ impl AgentHost {
         self.servers.lock().expect(UNBROKEN)
     }
 
-    /// Has cancel requests for a cluster's member go to its server, or to none.
+    /// Registers the server of an Aurora cluster's member, so that cancel requests reach it. `None` unregisters it.
     pub fn note_cluster_server(&self, resource_id: &str, server: Option<Arc<dyn SqlServer>>) {
         match server {
             Some(server) => self.servers().insert(resource_id.to_owned(), server),

@@ -22,7 +22,7 @@ const RETRY: Duration = Duration::from_secs(1);
 /// The length limit of a parameter's description. The catalog holds some 700 descriptions for each version.
 const DESCRIPTION_CHARS_MAX: usize = 240;
 
-/// Answers inquiries about this host's engines, for ever.
+/// Keeps serving the API's requests to describe the parameters of this host's engines.
 pub(super) async fn answer_inquiries(host: &AgentHost) {
     let mut wakeup = host.catalog.view().watch(&[key_of::<EngineInquiry>("")]);
     loop {

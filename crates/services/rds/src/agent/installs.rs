@@ -10,7 +10,7 @@ use crate::agent::host::AgentHost;
 use crate::model::{EngineVersion, Host};
 use crate::offerings::{PRELOAD_LIBRARIES, Program};
 
-/// The engines found on a host. Where one has none, the node runs none of it and says so.
+/// The engines installed on a host. If an engine is missing, the node reports that and does not run it.
 #[derive(Debug, Clone, Default)]
 pub struct Installs {
     /// The PostgreSQL installations, newest version first.
@@ -51,7 +51,7 @@ impl Installs {
     }
 }
 
-/// Why no file system of ours can be mounted on this host, with the remedy.
+/// Why Aurora's FUSE file system cannot be mounted on this host, with the remedy.
 fn volumes_refused() -> Option<String> {
     let why = quorate_volume_fs::fuse::supported().err()?;
     Some(format!("{why}; then restart the node."))
@@ -86,7 +86,8 @@ impl AgentHost {
         self.catalog.commit(txn).await.map(|_| ())
     }
 
-    /// Why servers cannot load the plugin for tokens, and the one for Aurora's drivers: each by version.
+    /// Why MySQL or MariaDB servers cannot load the IAM token plugin, and the plugin for Aurora's drivers. Both maps are keyed by
+    /// version.
     async fn lacks_of_mysql(
         &self,
         installs: &Installs,

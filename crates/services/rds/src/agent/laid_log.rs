@@ -1,4 +1,4 @@
-//! Fetches the pieces of an archived log that a restore needs, and puts the engine's files together from them.
+//! Fetches the archived WAL or binlog that a restore needs, and reassembles the engine's log files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -19,26 +19,26 @@ use crate::model::RestoreLog;
 /// The folder in which a log's files go, by the kind of log.
 #[derive(Clone, Copy)]
 pub(super) enum Layout<'a> {
-    /// PostgreSQL's, in a data folder.
+    /// PostgreSQL's WAL, inside this data folder.
     Wal(&'a Path),
     /// A binary log, with a folder for each primary's stretch of it.
     Binlog(&'a Path),
 }
 
-/// The part of an archived log that was written to disk.
+/// The archived WAL or binlog that a restore has written to disk so far.
 #[derive(Default)]
 pub(super) struct Laid {
     /// The stretches of a binlog, each written by one primary.
     pub(super) legs: Vec<BinlogLeg>,
     /// Whether it has a transaction later than the restore target.
     pub(super) goes_beyond: bool,
-    /// The last file, and how much of it is there.
+    /// The last log file written to disk, and its length so far in bytes.
     end: Option<(PathBuf, u64)>,
 }
 
-/// Writes an archived log to disk, up to the first piece with a transaction past the restore target. If another primary continues
-/// there, one more piece follows, because it says how much of the earlier log is valid. `scratch` is a folder for the piece being
-/// read.
+/// Writes an archived log to disk, up to the first archive object with a transaction past the restore target. If another primary
+/// continues the log at that point, one more object follows, because it says how much of the earlier log is valid. `scratch` is a
+/// folder for the object being read.
 pub(super) async fn lay_log(
     archive: &Archive,
     log: &RestoreLog,
@@ -58,8 +58,8 @@ pub(super) async fn lay_log(
                 return Err(SnapshotError::Misplaced(name));
             }
             let is_last = laid.goes_beyond;
-            // MariaDB logs a statement's start time. One that ran past the restore target is recognized by the piece that
-            // contains it.
+            // MariaDB logs a statement's start time. One that ran past the restore target is recognized by the archive object
+            // that contains it.
             let is_all_later = matches!(layout, Layout::Binlog(_))
                 && header
                     .follows
@@ -137,7 +137,7 @@ impl Laid {
 }
 
 impl Member {
-    /// Lays down the archived log for a replay on the copy at `place`.
+    /// Fetches the archived WAL or binlog for replay on the restored data in the folder `place`.
     pub(super) async fn lay_log(
         &self,
         assignment: &Assignment,

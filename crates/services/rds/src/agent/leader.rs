@@ -15,7 +15,8 @@ use crate::model::{
 use crate::proxies::Interruption;
 
 impl Member {
-    /// One round: serve, keep slots, parameters and credentials as asked, keep in sync with the standby.
+    /// One supervision pass of a primary: reconciles its serving state, replication slots, parameters, credentials and
+    /// synchronous standby.
     pub(crate) async fn supervise_leader(
         &mut self,
         assignment: &Assignment,
@@ -80,7 +81,7 @@ impl Member {
         });
     }
 
-    /// Makes sure of the roles, then tells the catalog that the engine serves: endpoints open with that.
+    /// Ensures that the SQL roles exist, then records in the catalog that the engine serves, which opens its endpoints.
     async fn begin_to_serve(
         &mut self,
         assignment: &Assignment,
@@ -148,7 +149,7 @@ impl Member {
         Ok(())
     }
 
-    /// The steps for an engine that was restarted in place.
+    /// After an in-place restart, updates the engine's internal objects and emits a restart event.
     async fn serve_again(
         &mut self,
         assignment: &Assignment,
@@ -199,7 +200,7 @@ impl Member {
             .await
     }
 
-    /// Writes how far the engine has taken the parameters with this digest, when that is news.
+    /// Records the apply status of the parameters with this digest in the catalog, if it has changed.
     pub(crate) async fn note_parameters(
         &self,
         assignment: &Assignment,

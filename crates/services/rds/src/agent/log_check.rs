@@ -31,7 +31,7 @@ const RETRY: Duration = Duration::from_millis(100);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct LogEnd(pub(crate) u64);
 
-/// Answers primaries' questions about the standbys on this node.
+/// Registers the RPC with which a primary asks for the log end of its standby on this node.
 pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
     let host = host.clone();
     router.on(METHOD, move |_: Requester, resource_id: String| {
@@ -59,7 +59,7 @@ async fn standby_end(
 }
 
 impl Member {
-    /// Marks the primary's copy as behind if its log is. True if it did.
+    /// Marks the primary as having lost commits if its log ends before the standby's or the archive's. Returns whether it did.
     pub(super) async fn mark_if_behind(&self, assignment: &Assignment) -> Result<bool, StepError> {
         let topology = &assignment.instance().topology;
         let is_behind = async {
@@ -68,7 +68,7 @@ impl Member {
                     || self.is_behind_standby(assignment).await?,
             )
         };
-        // An engine that this process has just stopped in order has lost nothing.
+        // An engine that this process has just stopped cleanly has lost nothing.
         if !topology.is_serving() || self.restarts_as.is_none() {
             return Ok(false);
         }

@@ -19,7 +19,7 @@ use quorate_wire::sigv4::token::{Expected, LoginCheck, RDS};
 use crate::agent::host::AgentHost;
 use crate::agent::logins::ways::Ways;
 
-/// The first version of PostgreSQL in which whoever makes a role is its member.
+/// The first PostgreSQL version in which a role's creator automatically becomes a member of it.
 const MAKERS_ARE_MEMBERS_SINCE: u32 = 16;
 
 /// The service with which a node's engines verify IAM tokens, and its configuration.

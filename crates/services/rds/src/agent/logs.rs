@@ -23,7 +23,7 @@ const HOUR_MS: u64 = 3_600_000;
 /// The number of lines returned if a request gives neither a count nor a marker, as in RDS.
 const LATEST_LINES: usize = 10_000;
 
-/// Answers questions about log files.
+/// Registers the RPC handler that lists and reads log files.
 pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
     let host = host.clone();
     router.on(LOGS_METHOD, move |_: Requester, question: LogQuestion| {
@@ -46,7 +46,7 @@ pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
     });
 }
 
-/// Answers from the logs of a member of this node.
+/// Serves a request to list or read a local member's log files.
 pub(crate) fn answer(
     logs: &LogFolder,
     node: &NodeId,

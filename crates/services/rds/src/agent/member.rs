@@ -62,7 +62,7 @@ pub(crate) struct Engine {
 }
 
 impl Engine {
-    /// Takes over a started server. Fenced from the start where `fenced` says so.
+    /// Wraps a started server. With `fenced`, it may run only while the node holds its lease.
     pub(crate) fn new(
         server: Server,
         leads: bool,
@@ -130,11 +130,11 @@ pub(crate) struct Member {
     pub(crate) data: DataWatch,
     quota: Option<Quota>,
     pub(crate) sync: SyncWatch,
-    /// Whether a follower has a stream.
+    /// Tracks whether a standby or replica has a replication stream.
     pub(crate) stream: StreamWatch,
     pub(crate) backlog: Backlog,
     pub(crate) mirroring: Mirroring,
-    /// A copy that is to replace the present one.
+    /// A fresh copy of the upstream's data, being made to replace this member's.
     pub(crate) fresh: Option<Growing>,
     /// The relay to a replica's source in another region.
     pub(crate) relay: Option<crate::regions::Relay>,
@@ -150,17 +150,17 @@ pub(crate) struct Member {
     pub(crate) is_loss_reported: bool,
     pub(crate) starts: Starts,
     pub(crate) last_step: Option<MemberStep>,
-    /// Its place in the node's queue, during a heavy step.
+    /// The member's permit from the node's queue for heavy work, while such a step is due.
     pub(crate) turn: Option<Turn>,
-    /// Its place in the node's queue for its next snapshot.
+    /// The member's entry in the node's queue for heavy work, for its next snapshot.
     pub(crate) snapshot_turn: Option<Turn>,
     /// The catalog's keys that its driver watches.
     pub(crate) inputs: Vec<String>,
     /// A restart that was ordered is under way.
     pub(crate) rebooting: bool,
-    /// Why the engine starts though nobody ordered it; none once it serves.
+    /// The reason for an unrequested restart of the engine; none once it serves.
     pub(crate) restarts_as: Option<&'static str>,
-    /// Whether roles and first database are known to be there.
+    /// Whether the SQL roles and the initial database are known to exist.
     pub(crate) bootstrapped: bool,
     pub(crate) report: MemberReport,
 }
@@ -235,7 +235,7 @@ impl Member {
         self.drop_engine();
     }
 
-    /// Takes over a started engine.
+    /// Registers a started engine as this member's.
     pub(crate) fn adopt(&mut self, engine: Engine) {
         self.host
             .servers()

@@ -32,7 +32,7 @@ pub fn metric_subjects(instance: &str, cluster: Option<(&str, bool)>) -> Vec<Sub
     subjects
 }
 
-/// An engine that users know as a DB instance.
+/// The metric dimensions and instance class of an engine that users see as a DB instance.
 struct Named {
     subjects: Vec<Subject>,
     class: InstanceClass,
@@ -128,7 +128,7 @@ fn named(host: &AgentHost, resource_id: &str) -> Result<Option<Named>, CatalogEr
         .or(cluster.and_then(of_cluster)))
 }
 
-/// The last readings of one engine's totals.
+/// The previous readings of one engine's cumulative counters.
 #[derive(Default)]
 struct Last {
     usage: Option<(Instant, Usage)>,
@@ -232,7 +232,7 @@ fn rates(
     now: Activity,
     seconds: f64,
 ) -> [(&'static str, &'static str, Option<f64>); 10] {
-    // A total falls when a user resets the statistics or drops a database.
+    // A cumulative counter falls when a user resets the statistics or drops a database.
     let rise = |total: fn(Activity) -> Option<f64>| {
         Some(total(now)? - total(before)?).filter(|rise| *rise >= 0.0)
     };

@@ -1,7 +1,7 @@
 //! Holds a running server's temporary files within its storage, for DB instances and Aurora's members alike.
 //! It also reports CPU and memory limits that do not apply.
 //!
-//! This runs beside the member's rounds, because a query fills a disk faster than a slow round ends.
+//! This runs apart from the member's supervision loop, because a query fills a disk faster than a slow pass ends.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -91,7 +91,7 @@ struct Watch {
     space: watch::Receiver<TemporarySpace>,
     before: Option<TemporaryFiles>,
     told_at: Option<Instant>,
-    /// Events on their way: a slow catalog must not hold the watch up.
+    /// The tasks that write events, so that a slow catalog does not delay quota enforcement.
     telling: JoinSet<()>,
 }
 
@@ -114,7 +114,7 @@ impl Watch {
         }
     }
 
-    /// Measures once, and ends sessions if it must. Returns the time until the next poll.
+    /// Measures the temporary files, and terminates sessions if they exceed the quota. Returns the time until the next poll.
     async fn poll(&mut self) -> Result<Duration, EngineError> {
         let began = Instant::now();
         let files = self.server.temporary_files().await?;

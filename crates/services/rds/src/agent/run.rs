@@ -16,7 +16,7 @@ use crate::agent::trial::run_trials;
 use crate::model::Instance;
 
 impl AgentHost {
-    /// Answers the calls that concern this node's members.
+    /// Registers the RPC handlers for this node's members.
     pub fn route(self: &Arc<Self>, router: &mut Router) {
         crate::agent::cancel::route(self, router);
         crate::agent::cutover::route(self, router);
@@ -30,7 +30,7 @@ impl AgentHost {
         self.config.folder.join(resource_id)
     }
 
-    /// Resource ids of the copies that lie here, wanted or not.
+    /// The resource ids of all instance data folders on this node, including orphaned ones.
     fn copies(&self) -> BTreeSet<String> {
         let entries = std::fs::read_dir(&self.config.folder)
             .into_iter()
@@ -56,7 +56,7 @@ impl AgentHost {
     }
 }
 
-/// Drives this node's members until `stop`, then stops their engines in order.
+/// Drives this node's members until `stop`, then stops their engines cleanly.
 pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
     if let Err(e) = host.account.make_private_dir(&host.config.folder) {
         tracing::error!(error = %e, "the folder for copies cannot be created");

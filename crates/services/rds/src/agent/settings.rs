@@ -23,17 +23,17 @@ const ENGINE_PORTS: std::ops::Range<u16> = 20_000..30_000;
 const PORT_TRIES: u32 = 200;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A member's name at its upstream: synchronous replication goes by it.
+/// A member's `application_name` at its upstream, which identifies it for synchronous replication.
 pub fn application_name(node: &NodeId) -> String {
     format!("quorate_{}", node.as_str().replace('-', "_"))
 }
 
-/// The slot through which the standby on this node follows.
+/// The name of the replication slot for the standby on this node.
 pub(crate) fn standby_slot(node: &NodeId) -> String {
     application_name(node)
 }
 
-/// The slot through which a read replica follows.
+/// The name of a read replica's replication slot.
 #[must_use]
 pub fn replica_slot(resource_id: &str) -> String {
     format!("replica_{}", resource_id.to_lowercase().replace('-', "_"))

@@ -1,6 +1,6 @@
 //! Snapshots of an instance: the agent of its primary copies the data, and brings it to the archive.
 //!
-//! Engines are copied while they work. A MySQL or MariaDB is paused where that is brief, or where it has no other way.
+//! Engines are copied while they work. A MySQL or MariaDB is paused where that is brief, or where no online method exists.
 
 use tokio::task::JoinHandle;
 
@@ -44,7 +44,7 @@ pub(crate) enum SnapshotError {
     Ended(#[from] tokio::task::JoinError),
 }
 
-/// A snapshot that is being taken. Ends when it is dropped.
+/// The task that takes a snapshot. It is cancelled when dropped.
 pub(crate) struct Taking {
     id: String,
     resource_id: String,
@@ -129,7 +129,7 @@ impl Member {
             true => self.paths.prepare_passage(&self.host.account)?,
             false => self.paths.prepare_image(&self.host.account)?,
         };
-        // Read the backup before the copy begins: earlier log is not needed.
+        // Read the continuous backup's log position before the copy begins: earlier log is not needed.
         let backup = self.host.catalog.view().read(&self.resource_id);
         let backup: Option<Stored<InstanceBackup>> = backup.map_err(SnapshotError::Catalog)?;
         let backup = backup.map(|backup| backup.record).unwrap_or_default();
@@ -164,7 +164,8 @@ impl Member {
         }))
     }
 
-    /// Whether every node of the region has reported that it reads a format. An older one would remove packs that are shared.
+    /// Whether every node of the region has reported that it reads a snapshot format. An older node would remove data files
+    /// (packs) that snapshots share.
     pub(super) fn all_nodes(&self, reads: impl Fn(&Host) -> bool) -> Result<bool, SnapshotError> {
         let view = self.host.catalog.view();
         let hosts = view.list::<Host>().map_err(SnapshotError::Catalog)?;
@@ -177,7 +178,8 @@ impl Member {
         Ok(nodes.iter().all(has_reported))
     }
 
-    /// The instance's newest snapshot whose packs the next one may share. None is removed while that one is `creating`.
+    /// The instance's newest snapshot whose data files (packs) the next one may share. None is removed while the next one is
+    /// `creating`.
     fn newest_in_packs(&self) -> Result<Option<SnapshotObject>, SnapshotError> {
         let all = self.host.catalog.view().list::<Snapshot>();
         let all = all

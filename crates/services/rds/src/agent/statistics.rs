@@ -34,7 +34,7 @@ impl Analyzing {
     /// Whether the statistics have been gathered. Must not be called again after it returns true.
     ///
     /// # Errors
-    /// Why statistics are missing: begin anew.
+    /// If gathering the statistics failed. The caller must start it again.
     pub async fn is_over(&mut self) -> Result<bool, EngineError> {
         if !self.0.is_finished() {
             return Ok(false);

@@ -23,7 +23,7 @@ use crate::model::{
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Member {
-    /// Does one step.
+    /// Executes one reconcile step for this member.
     pub(crate) async fn perform(
         &mut self,
         assignment: &Assignment,
@@ -96,7 +96,8 @@ impl Member {
         Ok(Progress::Done)
     }
 
-    /// Whether no other member or epoch has been written since. Data may be newer than what a node sees that has just started.
+    /// Whether a quorum read confirms this topology. On a node that has just started, the data on disk may be newer than its
+    /// catalog view.
     async fn is_newest(&self, assignment: &Assignment) -> Result<bool, StepError> {
         let newest = self.host.catalog.read::<Instance>(assignment.id()).await?;
         let seen = &assignment.instance().topology;
@@ -249,7 +250,7 @@ impl Member {
         )
     }
 
-    /// Says that a follower's data is being made.
+    /// Reports that a standby's or replica's data is being built.
     pub(super) async fn tell_building(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         self.tell(MemberReport {
             engine: EngineState::Building,
@@ -277,7 +278,8 @@ impl Member {
         {
             assignment.claim(&self.host).await?;
         } else {
-            // The engine's first commits may skip the standby, so forbid promotion until the sync barrier is passed again.
+            // The engine's first commits may skip the standby, so forbid promotion until synchronous replication is verified
+            // again (the sync barrier).
             self.withdraw(assignment, facts).await?;
         }
         let Some(assignment) = &Assignment::at(&self.host.catalog, &self.resource_id)? else {
@@ -290,7 +292,7 @@ impl Member {
         {
             return Ok(());
         }
-        // No upgrade that was cut short can count after the write above.
+        // After the catalog write above, an interrupted upgrade can no longer commit.
         self.paths.discard_upgrade()?;
         self.report_state(EngineState::Starting, facts, None);
         let waits_for = StandbyLife::of(topology).filter(|_| topology.in_sync);
@@ -301,7 +303,7 @@ impl Member {
         Ok(())
     }
 
-    /// Writes that the standby is not in sync. As [`Assignment::claim`], this outdates what was decided before.
+    /// Writes that the standby is not in sync. Like [`Assignment::claim`], this fences earlier conditional writes.
     async fn withdraw(
         &self,
         assignment: &Assignment,
@@ -431,7 +433,7 @@ impl Member {
         });
     }
 
-    /// Restarts the engine as it is, on order.
+    /// Restarts the engine in its current role, on request.
     pub(crate) async fn restart(&mut self, order: Option<&Order>) -> Result<(), StepError> {
         tracing::info!(resource = %self.resource_id, ?order, "restart");
         self.end_engine(StopMode::Fast).await;

@@ -32,7 +32,7 @@ pub(super) fn time_to_fill(free_bytes: u64) -> Duration {
     Duration::from_millis(free_bytes / (FILLED_BYTES_A_SECOND / 1_000)).min(REST_MAX)
 }
 
-/// One measurement.
+/// One measurement of a member's storage use.
 #[derive(Debug)]
 struct Measured {
     table_bytes: Result<u64, EngineError>,
@@ -58,7 +58,7 @@ pub(crate) struct DataWatch {
     last_hour: LastHour,
     /// Whether the instance's storage is used up, so that clients should read only.
     is_used_up: bool,
-    /// Whether the node's disk is down to its reserve, with the same effect.
+    /// Whether the node's disk is down to its reserved space, which also makes clients read-only.
     pub(crate) is_disk_full: bool,
     pub(crate) temporary_space: watch::Sender<TemporarySpace>,
     /// When binary logs were last compared with the free storage, and whether users were told of a removal.
@@ -223,7 +223,7 @@ impl Member {
         })
     }
 
-    /// The report on the data that other nodes get.
+    /// The storage usage for this member's status report.
     pub(crate) fn data_report(&self) -> DataReport {
         let leader = self.engine.as_ref().filter(|engine| engine.leads);
         DataReport {

@@ -56,7 +56,7 @@ impl Member {
             .commit(Txn::new().replace(&stored, &record).put(&id, &event))
             .await
         {
-            // The archiver came first. The next round tries again.
+            // A conflict means that the archiver wrote first. The next supervision pass retries.
             Ok(_) | Err(CatalogError::Conflict { .. }) => Ok(()),
             Err(error) => Err(error),
         }

@@ -1,4 +1,4 @@
-//! The primary agent's watch over its standby, and the steps of waiting for it.
+//! Synchronous replication on the primary's agent: monitors the standby, and starts or stops waiting for it.
 
 use std::time::Duration;
 
@@ -59,7 +59,7 @@ pub(crate) struct Seen {
 pub(crate) struct SyncWatch {
     /// The standby that the engine waits for.
     pub(crate) waits_for: Option<StandbyLife>,
-    /// "In sync" was sent to the catalog, and nothing that denies it was written since.
+    /// Whether an in-sync declaration was sent to the catalog, and has not been withdrawn since.
     declared: bool,
     pub(crate) progress: Option<u64>,
     /// The last seen count of MariaDB's commits that completed without the standby's acknowledgement.
@@ -91,7 +91,7 @@ impl SyncWatch {
 }
 
 impl Member {
-    /// Takes the step that is due after a poll of the standby. True when one was taken.
+    /// Takes the next step of synchronous replication after a poll of the standby. Returns whether it took one.
     pub(crate) async fn keep_in_step(
         &mut self,
         assignment: &Assignment,
@@ -174,7 +174,7 @@ impl Member {
         let Some(engine) = &self.engine else {
             return Ok(());
         };
-        // Fenced before the catalog can say that the standby may be promoted.
+        // Tie the engine to the node's lease before the catalog can say that the standby may be promoted.
         engine.fence(true);
         engine
             .server

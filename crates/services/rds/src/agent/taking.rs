@@ -1,4 +1,4 @@
-//! One attempt at a snapshot, beside the member's driver: the engine's copy, and its way into the archive.
+//! One background attempt at a snapshot: copies the engine's data, and uploads it to the archive.
 
 use std::io;
 
@@ -14,17 +14,17 @@ use crate::model::{LogOffset, LogPlace, Snapshot, SnapshotObject};
 use crate::packs;
 use crate::packs::Packing;
 
-/// The file of a copy that is packed into one.
+/// The file name of a snapshot that is stored as a single tarball.
 pub(super) const PACKED: &str = "data.tar.gz";
 
-/// The data of one attempt, and the engine's way to copy it.
+/// An engine's method of copying its data for one snapshot attempt.
 #[async_trait]
 pub(crate) trait Source: Send {
     /// Copies the data into the archive.
     async fn take(self: Box<Self>, attempt: &Attempt) -> Result<Taken, SnapshotError>;
 }
 
-/// The attempt that an engine is asked to give its data to.
+/// The parameters of a snapshot attempt, as passed to the engine.
 pub(crate) struct Wanted<'a> {
     pub(crate) snapshot: &'a Snapshot,
     /// The attempt's working folder.
@@ -35,15 +35,15 @@ pub(crate) struct Wanted<'a> {
     pub(crate) archived: Option<&'a LogPlace>,
 }
 
-/// How a snapshot lies in the archive.
+/// A snapshot's storage format in the archive.
 pub(crate) enum Format {
-    /// Format 1, as long as a node of the region reads no other.
+    /// Format 1, a single tarball. It is used while some node of the region reads no later format.
     OneObject,
-    /// Format 2 or 3, with the snapshot whose packs it may share.
+    /// Format 2 or 3: chunks in data files (packs), which it may share with the earlier snapshot.
     Packs { earlier: Option<SnapshotObject> },
 }
 
-/// Where one attempt works, and what it makes.
+/// A snapshot attempt's working folder and its destination in the archive.
 pub(crate) struct Attempt {
     pub(super) place: MemberPaths,
     pub(super) archive: Archive,
@@ -61,7 +61,7 @@ pub(crate) struct Taken {
 }
 
 impl Attempt {
-    /// Stores the copy that has just been made in the attempt's place.
+    /// Uploads the data that was just copied into the attempt's working folder.
     pub(super) async fn store_folder(&self) -> Result<SnapshotObject, SnapshotError> {
         let data = self.place.data();
         let complete_at = UnixMillis::now();
@@ -90,7 +90,8 @@ impl Attempt {
         })
     }
 
-    /// Stores what `fill` adds. `copied` makes the copy meanwhile, and says when that was complete.
+    /// Uploads the files that `fill` adds, as data files (packs). `copied` makes the copy concurrently, and returns its
+    /// completion time.
     pub(super) async fn store_packs(
         &self,
         copied: impl Future<Output = Result<UnixMillis, SnapshotError>>,

@@ -22,7 +22,7 @@ use crate::model::{
 
 /// The longest interval between polls of the catalog.
 const POLL_EVERY: Duration = Duration::from_secs(5);
-/// The folder beside the members' in which copies are tried.
+/// The scratch folder for trial restores, next to the members' folders.
 const FOLDER: &str = "trials";
 /// How many tables that differ an event names.
 const NAMED_MAX: usize = 5;

@@ -138,7 +138,7 @@ impl Member {
         Ok(())
     }
 
-    /// One round of an upgrade while nobody serves.
+    /// Advances the offline phase of a major upgrade.
     pub(super) async fn go_on_upgrading(
         &mut self,
         assignment: &Assignment,

@@ -11,7 +11,7 @@ use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
 /// How far a node is with an upgrade.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Phase {
-    /// The copy's place is made, and the data checked, while its server runs.
+    /// The upgrade's folder is prepared and the data is checked, while the old server runs.
     Checking,
     /// The data has passed the compatibility check.
     Fit,
@@ -24,9 +24,10 @@ pub enum Phase {
 /// A major version upgrade in progress on this node. Dropping it cancels the upgrade.
 pub struct Upgrading {
     tool: Arc<dyn UpgradeTool>,
-    /// Where the copy lies.
+    /// The folder of the upgraded copy.
     pub place: MemberPaths,
-    /// The timestamp of its transaction. It is the same on every retry, because the numbers of copies may derive from it.
+    /// The timestamp of the upgrade's catalog transaction. It is the same on every retry, because incarnation numbers may derive
+    /// from it.
     pub began: UnixMillis,
     phase: Phase,
     task: JoinHandle<Result<(), EngineError>>,
@@ -100,7 +101,7 @@ impl Upgrading {
     /// The last step before the server is stopped.
     ///
     /// # Errors
-    /// Those of the server's statements.
+    /// If an SQL statement on the server fails.
     pub async fn before_stop(&self) -> Result<(), EngineError> {
         self.tool.before_stop().await
     }

@@ -11,7 +11,7 @@ use crate::offerings::{
     Program, program_version, series_of, version_for, version_key, with_program_version,
 };
 
-/// The version that an engine was started with, for data that another one may have run before.
+/// The engine version that actually runs, paired with the one in the catalog record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TakenVersion {
     /// The version in the record, as in `15.18`.

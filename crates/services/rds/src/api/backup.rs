@@ -68,7 +68,7 @@ impl Backups {
         self.logs.get(resource_id)
     }
 
-    /// The stretches of time to which an instance can be restored, oldest first.
+    /// The PITR windows to which an instance can be restored, oldest first.
     fn restorable(&self, resource_id: &str, settings: &Settings) -> Vec<Restorable> {
         let Some(log) = self.log(resource_id) else {
             return Vec::new();

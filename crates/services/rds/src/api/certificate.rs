@@ -1,4 +1,4 @@
-//! `DescribeCertificates`: the region has one authority.
+//! `DescribeCertificates`: the region has one certificate authority.
 
 use quorate_wire::page::PageRequest;
 use quorate_wire::xml::Element;
@@ -6,7 +6,7 @@ use quorate_wire::xml::Element;
 use crate::api::filter::Filters;
 use crate::api::{Context, RdsError, Reply};
 
-/// When the region's CA ends. Shown, not enforced: the CA says so itself.
+/// The reported expiry date of the region's CA. The certificate itself determines its real validity.
 pub(crate) const VALID_TILL: &str = "2061-01-01T00:00:00.000Z";
 
 /// `DescribeCertificates`.

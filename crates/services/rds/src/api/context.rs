@@ -99,7 +99,7 @@ impl Context<'_> {
         if self.of_cluster { "cluster" } else { "db" }
     }
 
-    /// Whose resources these are, for events.
+    /// The region and account that own the resources, for events.
     pub(crate) fn owner(&self) -> ResourceOwner {
         ResourceOwner {
             region: self.region.name.clone(),
@@ -124,8 +124,8 @@ impl Context<'_> {
         chosen.unwrap_or_else(|| region.ports.host(&region.name, endpoint, at, shared))
     }
 
-    /// The host of an endpoint other than a cluster's own. No field has its port, so it follows the host where it is not
-    /// `cluster_port`.
+    /// The host of an endpoint other than a cluster's own. The response has no port field for it, so a port other than
+    /// `cluster_port` is appended.
     pub(crate) fn address(&self, endpoint: &str, at: EndpointAddress, cluster_port: u16) -> String {
         match self.host(endpoint, at) {
             host if at.port == cluster_port => host,

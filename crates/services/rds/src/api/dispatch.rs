@@ -106,7 +106,7 @@ pub(crate) async fn dispatch(action: &str, context: &Context<'_>) -> Reply {
     }
 }
 
-/// Actions on DB clusters and what belongs to them: the names of all have the word in them.
+/// Dispatches the actions on DB clusters and their subresources, which are recognized by their names.
 async fn on_cluster(action: &str, context: &Context<'_>) -> Reply {
     if let Some(done) = multi_az::perform(action, context).await? {
         return Ok(done);

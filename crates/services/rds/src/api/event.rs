@@ -9,7 +9,7 @@ use quorate_wire::xml::Element;
 use crate::api::{Context, Reply, invalid, refused};
 use crate::model::{Event, EventCategory, EventSource};
 
-/// The kinds of sources that clients may ask for; those without a model never match.
+/// The `SourceType` values that clients may filter by. Those for resources that Quorate lacks never match.
 const SOURCE_TYPES: [&str; 9] = [
     "db-instance",
     "db-parameter-group",

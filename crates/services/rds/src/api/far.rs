@@ -58,7 +58,7 @@ impl Far {
             })
     }
 
-    /// The record by which this region would follow the instance, and how many replicas that has.
+    /// Builds the record for replicating from another region's instance. Also returns that instance's number of replicas.
     pub(crate) async fn follow(
         self,
         context: &Context<'_>,
@@ -90,7 +90,8 @@ impl Far {
     }
 }
 
-/// The key of a copy. Keys belong to one region, so the copy of an encrypted source from another one must name its own.
+/// The KMS key of a cross-region copy. Keys belong to one region, so the copy of an encrypted source from another region must
+/// name its own.
 pub(crate) fn key(context: &Context<'_>, needs_one: bool) -> Result<Option<String>> {
     let key = context.storage_key()?;
     if key.is_none() && needs_one {

@@ -8,7 +8,7 @@ use crate::api::recorded::key_arn;
 use crate::model::Recorded;
 
 impl Context<'_> {
-    /// The name to store for the key in this request parameter.
+    /// The name to store for the KMS key in this request parameter.
     pub(crate) fn bound_key(&self, member: &str) -> Result<Option<String>> {
         let bound = self
             .params
@@ -22,7 +22,7 @@ impl Context<'_> {
         Ok(self.bound_key("KmsKeyId")?.map(|key| key_arn(self, &key)))
     }
 
-    /// Refuses access to the data of a resource or a snapshot whose key is locked.
+    /// Refuses access to the data of a resource or a snapshot whose KMS key is not enabled.
     pub(crate) fn require_key(&self, recorded: &Recorded) -> Result<()> {
         Ok(require_usable(
             self.catalog().view(),

@@ -37,7 +37,7 @@ impl NewSecret {
         }))
     }
 
-    /// Adds to a transaction that it writes a secret, where there is one.
+    /// Adds the creation of the secret, if there is one, to a transaction.
     pub(crate) fn insert(secret: Option<&NewSecret>, txn: Txn) -> Txn {
         match secret {
             Some(new) => txn.insert(&new.id, &new.record),
@@ -59,7 +59,7 @@ fn both() -> RdsError {
 /// The change that a modification makes to a managed password.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct MasterChange {
-    /// The password that RDS made.
+    /// The verifier of the password that RDS generated.
     pub(crate) verifier: Option<PasswordVerifier>,
     /// The master password's secret after this change.
     pub(crate) secret: Option<String>,

@@ -58,8 +58,8 @@ pub(crate) async fn claim_other(
     })
 }
 
-/// Where a cluster's endpoints go whose writer's endpoint moves to this port, by their ids: to the same port, as at AWS. One that
-/// cannot have it is left out. Once a request, after the writer's.
+/// The new addresses of a cluster's other endpoints, by id, when its writer endpoint moves to this port. As at AWS they get the
+/// same port; any that cannot is omitted. Call it once per request, after moving the writer's.
 pub(crate) fn others_of_cluster(
     context: &Context<'_>,
     id: &str,
@@ -82,8 +82,8 @@ pub(crate) fn others_of_cluster(
     moved.collect()
 }
 
-/// The address at which an endpoint gets another port: its own one, if the port is free there. `pending` is the one that it
-/// is about to move to already. Once a request: the gateway listens there from now on.
+/// Reserves an endpoint's address for a new port, on its current IP if the port is free there. `pending` is an address that it is
+/// already about to move to. Call it once per request: the gateway starts listening at once.
 pub(crate) fn other_port(
     context: &Context<'_>,
     present: EndpointAddress,

@@ -1,4 +1,5 @@
-//! The stored-only request parameters that no table can check, as they depend on each other or on the engine.
+//! The stored-only request parameters that no declarative parameter table can check, as they depend on each other or on the
+//! engine.
 
 use quorate_base::Arn;
 use quorate_wire::tags::{check_tag_count, put_tags, read_tags};
@@ -42,7 +43,7 @@ pub(crate) fn logs_of(engine: &str) -> &'static [&'static str] {
     }
 }
 
-/// Applies the stored-only request parameters. The table has already set the plain ones.
+/// Applies the stored-only request parameters. The parameter table has already set the plain ones.
 pub(crate) fn change(context: &Context<'_>, engine: &str, recorded: &mut Recorded) -> Result<()> {
     let params = &context.params;
     let is_new = ["Create", "Restore"]
@@ -59,7 +60,7 @@ pub(crate) fn change(context: &Context<'_>, engine: &str, recorded: &mut Recorde
         }
         recorded.certificate = (!own).then(|| name.to_owned());
     }
-    // Only a new resource takes a key.
+    // Only a new resource takes a KMS key.
     if is_new && let Some(key) = context.storage_key()? {
         recorded.key = Some(key);
     }
@@ -149,7 +150,7 @@ fn change_insights(context: &Context<'_>, recorded: &mut Recorded) -> Result<()>
     Ok(())
 }
 
-/// A key's ARN. No key is looked up.
+/// Formats a KMS key's ARN, without looking the key up.
 pub(crate) fn key_arn(context: &Context<'_>, key: &str) -> String {
     if key.starts_with("arn:") {
         return key.to_owned();
@@ -168,7 +169,7 @@ pub(crate) fn key_arn(context: &Context<'_>, key: &str) -> String {
     arn.to_string()
 }
 
-/// The key that a snapshot shows. Tools that copy snapshots expect one with each that counts as encrypted.
+/// The KMS key that a snapshot shows. Tools that copy snapshots expect one with each that counts as encrypted.
 pub(crate) fn snapshot_key(
     context: &Context<'_>,
     recorded: &Recorded,

@@ -100,7 +100,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     Ok(Vec::new())
 }
 
-/// A group that an instance may be put in, with its record when it is not the default.
+/// Looks up a subnet group. The default group has no stored record.
 pub(crate) async fn find(
     context: &Context<'_>,
     name: &str,
@@ -116,7 +116,7 @@ pub(crate) async fn find(
     Ok((id, stored.record.clone(), Some(stored)))
 }
 
-/// The group that is always there: one subnet in each zone.
+/// The default subnet group, with one subnet in each zone.
 pub(crate) fn default_group(context: &Context<'_>) -> SubnetGroup {
     SubnetGroup {
         description: String::from("default"),
@@ -144,7 +144,7 @@ pub(crate) fn to_element(context: &Context<'_>, name: &str, group: &SubnetGroup)
         .with(Element::texts("SupportedNetworkTypes", "member", ["IPV4"]))
 }
 
-/// The VPC of a group, which may be gone by now.
+/// The VPC of a subnet group, which may have been deleted.
 pub(crate) fn vpc_of(context: &Context<'_>, name: &str) -> String {
     let group = context.catalog().view().read::<SubnetGroup>(name);
     let group =

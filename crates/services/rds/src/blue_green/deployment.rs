@@ -20,22 +20,23 @@ pub struct Deployment {
     pub name: String,
     pub(crate) created_at: UnixMillis,
     pub(crate) tags: Vec<Tag>,
-    /// The end of the green side's identifiers.
+    /// The suffix of the green side's identifiers.
     pub(crate) suffix: String,
     pub(crate) blue: SideState,
     pub(crate) green: SideState,
     pub(crate) target: Target,
     pub(crate) stage: Stage,
-    /// Where the green side left the blue one's log.
+    /// The log position at which the green side was detached from the blue one.
     pub(crate) fork: Position,
     /// Why the last switchover was canceled.
     pub(crate) canceled: Option<String>,
-    /// The green side's read replicas and readers, until it has its version. Their endpoints exist from the start.
+    /// The green side's read replicas and readers, whose creation waits until it is upgraded. Their endpoints exist from the
+    /// start.
     pub(crate) later_replicas: BTreeMap<String, Instance>,
     pub(crate) later_readers: BTreeMap<String, ClusterMember>,
 }
 
-/// A side, and the report of its writer's agent.
+/// The blue or green side's state, and the report of its writer's agent.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SideState {
     pub(crate) resource_id: String,
@@ -60,7 +61,7 @@ pub(crate) struct Target {
 /// How far a deployment is.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stage {
-    /// The blue side is checked, and begins to keep its changes. The green one is its read replica.
+    /// The blue side is checked, and begins to retain its changes for replication. The green one is its read replica.
     Publishing,
     /// The replica replays up to this position, from which the changes are kept.
     Copying(Position),
@@ -72,11 +73,12 @@ pub enum Stage {
     Subscribing,
     /// The green side replicates the blue side's changes.
     Following,
-    /// The green side is closed, and the tables are compared. The switchover is canceled at this time.
+    /// The green side is closed to clients, and the tables are compared. The switchover is canceled at this time.
     Comparing(UnixMillis),
-    /// Both are closed, and the last changes are applied. The switchover is canceled at this time, or when blue leaves this epoch.
+    /// Both sides are closed to clients, and the last changes are applied. The switchover is canceled at this time, or when blue
+    /// leaves this epoch.
     Closed(UnixMillis, Epoch),
-    /// The green side has everything, and opens. There is no way back.
+    /// The green side has all changes, and opens to clients. The switchover can no longer be canceled.
     Opening,
     /// The switchover is complete: the green side has the blue side's names.
     Completed,

@@ -33,7 +33,7 @@ impl Pair {
         self.blue.as_ref().zip(self.green.as_ref())
     }
 
-    /// Why the green side does not follow, or what it misses. A side without a writer has no agent that reports.
+    /// Why the green side is not replicating, or which changes it misses. A side without a writer has no agent to report that.
     pub(crate) fn trouble(&self) -> Option<String> {
         let deployment = &self.stored.record;
         let is_subscribed = *self.stage() == Stage::Following || self.stage().is_switching();
@@ -48,7 +48,7 @@ impl Pair {
         deployment.reported_trouble()
     }
 
-    /// Enters a stage, and gives each side the access that it has there.
+    /// Enters a deployment stage, and sets each side's client access for it.
     pub(crate) fn enter(&mut self, stage: Stage) {
         self.stored.record.scan_ms = 0;
         use Access::{Closed, Open, ReadOnly};

@@ -19,7 +19,7 @@ pub(crate) enum Side {
     Cluster(Stored<Cluster>),
 }
 
-/// An expression that reads the same for both kinds of record.
+/// Evaluates the same expression on either an instance's or a cluster's record.
 macro_rules! either {
     ($side:expr, $stored:ident => $value:expr) => {
         match $side {

@@ -1,4 +1,4 @@
-//! A cluster's automated backups: who archives the log, and which snapshots are bases.
+//! A cluster's automated backups: which node archives the log, and which snapshots are base backups for PITR.
 
 use std::collections::BTreeSet;
 
@@ -64,7 +64,7 @@ pub fn decide_archiver(
     }
 }
 
-/// The bases among these snapshots, by their identifiers, of the cluster with this resource id.
+/// The PITR base backups of the cluster with this resource id, among these snapshots.
 #[must_use]
 pub fn bases_of<'a>(
     snapshots: impl Iterator<Item = (&'a str, &'a ClusterSnapshot)>,
@@ -82,7 +82,7 @@ pub fn bases_of<'a>(
     snapshots.filter_map(base).collect()
 }
 
-/// Whether a cluster sleeps, and all that it wrote is archived. Its archiver then has nothing to report.
+/// Whether a cluster is paused, and all that it wrote is archived. Its archiver then has nothing to report.
 #[must_use]
 pub fn is_archived_asleep(cluster: &Cluster, log: &ClusterBackup) -> bool {
     cluster
@@ -91,7 +91,7 @@ pub fn is_archived_asleep(cluster: &Cluster, log: &ClusterBackup) -> bool {
         .is_some_and(|(since, chain)| chain.until > since)
 }
 
-/// The chains of a log. That of a sleeping cluster reaches up to now.
+/// The gapless stretches (chains) of a cluster's archived log. For a paused cluster, the open one extends to now.
 #[must_use]
 pub fn chains_at(cluster: &Cluster, log: &ClusterBackup, now: UnixMillis) -> Vec<LogChain> {
     let mut chains = log.chains.clone();
@@ -101,7 +101,7 @@ pub fn chains_at(cluster: &Cluster, log: &ClusterBackup, now: UnixMillis) -> Vec
     chains
 }
 
-/// The stretches of time to which a cluster can be restored, oldest first. `snapshots` are those of all clusters.
+/// The PITR windows to which a cluster can be restored, oldest first. `snapshots` are those of all clusters.
 #[must_use]
 pub fn restorable_to(
     cluster: &Cluster,

@@ -1,6 +1,7 @@
 //! The endpoints of a Multi-AZ DB cluster that an instance does not have: one for readers, and one of each of its DB instances.
 //!
-//! Invariant: they are a function of the record. Whoever changes where its members are, or how far, writes those that differ.
+//! Invariant: these endpoints are a function of the record. Every change of its members' nodes or states also writes the
+//! endpoints that differ.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -71,7 +72,7 @@ fn reader_target(instance: &Instance, node: &NodeId) -> Option<SocketAddr> {
         .filter(|_| member.state == MemberState::Running)
 }
 
-/// Adds to a transaction the endpoints that differ between two states of a record. Either may not be there.
+/// Adds to a transaction the endpoints that differ between two states of a record. Either state may be absent.
 pub fn change_endpoints(
     txn: Txn,
     before: Option<(&str, &Instance)>,

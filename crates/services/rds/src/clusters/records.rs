@@ -77,14 +77,14 @@ pub(crate) fn write_endpoints(
     txn
 }
 
-/// A member on a node, at an epoch: who makes a change.
+/// The author of a change to a cluster's record: a member, its node and its epoch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct At<'a> {
     /// The member, by its DB instance identifier.
     pub member: &'a str,
     /// The agent's node.
     pub node: &'a NodeId,
-    /// The epoch at which its mount is.
+    /// The epoch at which the member has mounted the volume.
     pub epoch: Epoch,
     /// The time of the change.
     pub now: UnixMillis,
@@ -303,7 +303,7 @@ pub fn volume_wants(volume: &Volume, groups: u32) -> Option<Volume> {
     })
 }
 
-/// The member on the node that asks, at the record's epoch.
+/// The member that makes a change, if the record places it on that node and is at that epoch.
 fn member_at<'c>(cluster: &'c mut Cluster, at: &At<'_>) -> Option<&'c mut ClusterMember> {
     let epoch = cluster.epoch;
     cluster

@@ -18,7 +18,7 @@ enum BackedUp<'w> {
     Cluster(&'w str),
 }
 
-/// The events that are due, each with the change of its notice.
+/// Plans the events about an archive that became unusable or usable again, and updates the records of which owners were notified.
 pub(super) fn plan_notices(world: &World, notices: &[Stored<ArchiveNotice>]) -> Vec<Plan> {
     let mut untold = backed_up(world);
     let mut plans = Vec::new();

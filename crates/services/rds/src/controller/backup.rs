@@ -30,7 +30,7 @@ pub(super) fn automated<'w>(world: &'w World, resource_id: &str) -> Vec<(&'w str
     automated_of(world.snapshots.indexed(resource_id), resource_id)
 }
 
-/// The restores that are under way: instances, and copies for a test.
+/// The restores in progress, including trial restores.
 fn restores(world: &World) -> impl Iterator<Item = &Restore> {
     let instances = world.instances.iter();
     let trials = world
@@ -42,7 +42,7 @@ fn restores(world: &World) -> impl Iterator<Item = &Restore> {
         .chain(trials)
 }
 
-/// Whether something is being made from an instance's automated backups: nothing of them goes meanwhile.
+/// Whether a restore is reading an instance's automated backups, which must not be deleted meanwhile.
 fn is_restored_from(world: &World, resource_id: &str) -> bool {
     let mut logs = restores(world).filter_map(|restore| restore.log.as_ref());
     logs.any(|log| log.of == resource_id)
@@ -142,8 +142,8 @@ fn plan_log(world: &World, backup: &Stored<InstanceBackup>) -> Option<Plan> {
     })
 }
 
-/// Plans for the snapshots whose instance is gone: automated ones go with it, and so does what is taken for a replica that is
-/// gone. One that is not taken yet never will be.
+/// Plans the cleanup of snapshots whose instance is deleted. Automated ones are removed, as are initial snapshots of deleted
+/// replicas. A pending snapshot will never be taken.
 pub(super) fn plan_orphans(world: &World) -> Vec<Plan> {
     let is_there = |id: &String| {
         let mut instances = world.instances.iter().map(|stored| &stored.record);
@@ -225,7 +225,7 @@ fn plan_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     })
 }
 
-/// An automated snapshot that is to be taken, and what orders it. None when there is one of this name already.
+/// A new automated snapshot, and the catalog write that requests it. None if the name is taken.
 pub(super) fn ordered_snapshot(
     world: &World,
     stored: &Stored<Instance>,

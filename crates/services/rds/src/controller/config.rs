@@ -6,7 +6,7 @@ use crate::events::ResourceOwner;
 /// The controller's configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControllerConfig {
-    /// Whose resources these are, for ARNs in events.
+    /// The region and account that own the resources, for ARNs in events.
     pub owner: ResourceOwner,
     /// How long a standby's zone may stay away before another zone gets the standby.
     pub standby_replace_after_ms: u64,

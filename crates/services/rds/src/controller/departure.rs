@@ -36,7 +36,7 @@ pub(super) fn plan_departure(world: &World, stored: &Stored<Instance>) -> Option
     }
 }
 
-/// The member that gives way to a successor.
+/// The member to replace because its node is leaving the region.
 fn outgoing<'i>(world: &World, instance: &'i Instance) -> Option<&'i NodeId> {
     let topology = &instance.topology;
     let member = if instance.source.is_some() {

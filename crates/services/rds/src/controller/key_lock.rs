@@ -16,7 +16,7 @@ use crate::model::{Desired, EventCategory, Instance, KeyLock, Status, reported_n
 /// The fallback polling interval. Each of this controller's decisions follows a catalog change, which wakes it.
 const POLL_EVERY: Duration = Duration::from_secs(60);
 
-/// Makes instances and clusters follow their keys.
+/// Stops and starts instances and clusters as their KMS keys are disabled and enabled.
 pub struct KeyLockController(pub ResourceOwner);
 
 impl Controller for KeyLockController {

@@ -16,7 +16,7 @@ use crate::model::{
     Desired, EventCategory, FormerName, Instance, Order, PendingChanges, Settings, Status,
 };
 
-/// The next change of a modification: taking it on, or ordering the restart that it needs.
+/// Plans a modification's next step: applying the pending changes, or ordering the restart that they need.
 pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let instance = &stored.record;
     if instance.desired != Desired::Running {
@@ -29,7 +29,7 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Instance>) -> Opt
     if instance.upgrade.is_some() {
         return plan_upgrade(world, stored);
     }
-    // A primary that has just taken over has not yet said what it runs with.
+    // A newly promoted primary has not yet reported its parameters.
     let is_settled = instance.order.is_none() && instance.topology.is_serving();
     if in_hand && is_settled && instance.parameters_applied.pending_reboot {
         let mut record = instance.clone();
@@ -119,7 +119,7 @@ fn set_plain(settings: &mut Settings, pending: PendingChanges) {
     replace(&mut settings.master_verifier, pending.master_verifier);
 }
 
-/// Puts the changes into force that `due` takes out of the pending ones.
+/// Applies the pending changes that `due` selects.
 fn take(
     world: &World,
     stored: &Stored<Instance>,
@@ -282,7 +282,7 @@ mod tests {
         for id in ["one", "two"] {
             region.available(id, "").await;
         }
-        // Two requests that did not see each other.
+        // Simulate two concurrent requests for the same name.
         region
             .change("one", |instance| {
                 instance.pending.new_id = Some(String::from("two"));

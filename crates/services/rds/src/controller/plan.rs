@@ -26,7 +26,7 @@ use crate::offerings::version_notice;
 use crate::parameters::parameters_in_force;
 use crate::proxies::{Clearance, Interruption};
 
-/// How far a standby may be behind when it takes over by plan. MySQL tells whole seconds.
+/// The maximum standby lag for a planned failover. MySQL reports lag in whole seconds.
 const HAND_OVER_LAG_MS: u64 = 1_000;
 
 type EventDraft<'a> = (&'a str, EventCategory);

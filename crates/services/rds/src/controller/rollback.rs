@@ -1,4 +1,4 @@
-//! Instances whose primary is behind, and has no standby to take over (`docs/design/older-copies.md`).
+//! Instances whose primary has lost commits, and has no standby to take over (`docs/design/older-copies.md`).
 
 use quorate_control::{Plan, Stored};
 
@@ -7,7 +7,7 @@ use super::world::World;
 use crate::clusters::records::member_endpoint_id;
 use crate::model::{EventCategory, Instance, MemberState, Order};
 
-/// Undoes the promotion of a copy that is behind, or continues with such a copy once a user has accepted the loss.
+/// Undoes the promotion of a copy that has lost commits, or continues with such a copy once a user has accepted the loss.
 pub(super) fn plan_resumption(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let topology = &stored.record.topology;
     if !topology.is_primary_behind() || topology.in_sync {

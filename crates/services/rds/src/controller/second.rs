@@ -11,7 +11,7 @@ use crate::controller::world::World;
 use crate::decide::second::{SecondFacts, SecondStep, decide_second};
 use crate::model::{Desired, EventCategory, Instance, Order};
 
-/// The next change of the standbys' places, or of where the second one is.
+/// Plans swapping a Multi-AZ DB cluster's two standbys, or placing or moving the asynchronous one.
 pub(super) fn plan_second(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let instance = &stored.record;
     let topology = &instance.topology;
@@ -50,7 +50,7 @@ pub(super) fn plan_second(world: &World, stored: &Stored<Instance>) -> Option<Pl
     }
 }
 
-/// Whether a user has named the second standby for the failover that is ordered: it changes places with the other one first.
+/// Whether a requested failover targets the asynchronous (second) standby, which must first become the synchronous one.
 pub(super) fn awaits_exchange(instance: &Instance) -> bool {
     let form = instance.cluster.as_ref();
     let next = form.and_then(|form| form.next_writer.as_ref());

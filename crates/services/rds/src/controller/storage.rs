@@ -143,7 +143,7 @@ mod tests {
 
     const GIB: u64 = 1 << 30;
 
-    /// Carries out all that is due while the primary of `one` reports this of its data, and says what that was.
+    /// Runs the controller until idle, with this storage report from the primary of instance `one`. Returns the changes made.
     async fn settle(region: &Region, data: DataReport) -> Vec<String> {
         let report = MemberReport {
             engine: EngineState::Leading,

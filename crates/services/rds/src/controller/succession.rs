@@ -14,7 +14,7 @@ use crate::model::{EventCategory, Instance, Status};
 
 /// Has an instance that was just renamed or restored exchange addresses with the one that had its name.
 ///
-/// A new, empty instance does not: that it has an old name does not say that it replaces anything.
+/// A new, empty instance does not take over the address: reusing a name does not mean that it replaces anything.
 pub(super) fn plan_succession(world: &World, heir: &Stored<Instance>) -> Option<Plan> {
     let replaces = heir.record.status == Status::Renaming || heir.record.restore.is_some();
     if !replaces || heir.record.cluster.is_some() {

@@ -9,7 +9,7 @@ use crate::decide::trial::{TrialStep, decide_trial};
 use crate::model::{Instance, InstanceBackup, Status, Trial};
 use crate::offerings::major_of;
 
-/// A trial that goes on for longer is given up.
+/// The timeout of a trial restore.
 const TRIAL_MAX_MS: u64 = 24 * 3_600_000;
 
 /// The next change to an instance's trial restores, if one is due.

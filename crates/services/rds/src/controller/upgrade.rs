@@ -10,7 +10,7 @@ use crate::decide::upgrade::{
 };
 use crate::model::{EventCategory, Instance, MajorUpgrade, PendingChanges, Status, UpgradeStage};
 
-/// The upgrade that begins with these changes, if their version is of another major one. It is no change of settings then.
+/// The major upgrade that these pending changes start, if any. Its version is then not applied as a plain setting.
 pub(super) fn begun_upgrade(pending: &mut PendingChanges) -> Option<MajorUpgrade> {
     let group = pending.parameter_group.take()?;
     let to = pending.engine_version.take()?;

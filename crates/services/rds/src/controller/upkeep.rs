@@ -103,7 +103,7 @@ async fn poll(
     Ok(())
 }
 
-/// A record of log in the archive.
+/// A catalog record that describes archived log files.
 pub trait ArchivedLog: Record + Clone {
     /// Folders of the archive that nobody needs any more.
     fn going(&mut self) -> &mut BTreeSet<String>;

@@ -131,7 +131,7 @@ impl World {
         })
     }
 
-    /// The nodes as places for a cluster's member of this engine version.
+    /// The candidate nodes for placing an Aurora member with this engine version.
     #[must_use]
     pub fn mount_places(&self, engine_version: &str) -> Vec<NodeFacts> {
         let program = Program::of_version(engine_version);

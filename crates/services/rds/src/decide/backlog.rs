@@ -1,7 +1,7 @@
 //! Whether a standby of MySQL or MariaDB could serve at once.
 //!
-//! It acknowledges what it has received, and serves only when it has applied that too. A statement that was quick on the primary
-//! can take it many minutes.
+//! The standby acknowledges what it has received, and serves only when it has applied that too. A statement that was quick on the
+//! primary can take it many minutes.
 
 use std::time::{Duration, Instant};
 
@@ -23,7 +23,7 @@ impl Backlog {
     pub fn poll(&mut self, behind_s: Option<u64>, is_ordered: bool, now: Instant) -> Takeover {
         self.behind_since = behind_s.map(|_| self.behind_since.unwrap_or(now));
         self.ordered_since = is_ordered.then(|| self.ordered_since.unwrap_or(now));
-        // A second more, as the server counts whole ones.
+        // Add a second, because the server reports lag in whole seconds.
         let behind = behind_s.map(|seconds| Duration::from_secs(seconds.saturating_add(1)));
         let has_all_before =
             |ordered| behind.is_none_or(|behind| behind < now.duration_since(ordered));

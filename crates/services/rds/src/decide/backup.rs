@@ -25,7 +25,7 @@ pub enum BackupStep<'s> {
     Expire(Expired<LogOffset>),
 }
 
-/// The snapshots that archived log goes on from.
+/// The automated snapshots that can serve as base backups for PITR.
 #[must_use]
 pub fn bases_of(automated: &[(&str, &Snapshot)]) -> Vec<Base<LogOffset>> {
     let base = |(id, snapshot): &(&str, &Snapshot)| {
@@ -51,7 +51,7 @@ pub fn automated_of<'s>(
     snapshots.filter(|(_, snapshot)| is_own(snapshot)).collect()
 }
 
-/// The stretches of time to which an instance can be restored that keeps backups for `days`, oldest first.
+/// The PITR windows of an instance that retains backups for `days`, oldest first.
 #[must_use]
 pub fn restorable_to(
     log: &InstanceBackup,
@@ -262,7 +262,7 @@ mod tests {
         assert_eq!(decide(&none, &[]), None);
     }
 
-    /// A log of these hours, in two folders, and a base at the beginning of each.
+    /// Builds an archived log of this many hours in two folders, with a base snapshot at the start of each.
     fn with_log(instance: &Instance, hours: u64) -> (InstanceBackup, Vec<(String, Snapshot)>) {
         let run = |folder: &str, after, end| LogRun {
             folder: folder.to_owned(),

@@ -26,7 +26,7 @@ impl Disk {
         (self.total_bytes / 10).clamp(RESERVE_BYTES_MIN, RESERVE_BYTES_MAX)
     }
 
-    /// The free bytes that are well clear of the reserve.
+    /// The free bytes beyond one and a half times the disk's reserved space.
     fn spare_bytes(self) -> u64 {
         self.free_bytes.saturating_sub(self.reserve_bytes() * 3 / 2)
     }

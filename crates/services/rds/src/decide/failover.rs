@@ -37,7 +37,7 @@ pub enum FailoverDecision {
     Promote {
         /// The standby's node.
         to: NodeId,
-        /// Why, as the event tells it.
+        /// The failover's reason, as its event states it.
         reason: &'static str,
     },
     /// Let the primary's agent start its engine again at the same epoch: nobody else can lead.

@@ -1,4 +1,4 @@
-//! The step by which an instance or a cluster follows the state of its KMS key.
+//! Decides whether to stop or start an instance or cluster, from the state of its KMS key.
 
 use quorate_kms::LockCause;
 

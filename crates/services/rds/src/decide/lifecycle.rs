@@ -60,8 +60,7 @@ pub fn is_complete(instance: &Instance) -> bool {
     topology.is_serving() && topology.failover.is_none() && standby_right
 }
 
-/// Whether copies on nodes that hold no member any more may go: not while the standby that an instance should have is still
-/// being made.
+/// Whether leftover data on former members' nodes may be deleted. It must stay while the instance's standby is still being built.
 #[must_use]
 pub fn may_forget_copies(instance: &Instance) -> bool {
     instance.desired == Desired::Deleted || !instance.settings.multi_az || instance.topology.in_sync
@@ -148,7 +147,7 @@ pub fn decide_status(instance: &Instance, facts: StatusFacts) -> Option<StatusMo
     }
 }
 
-/// Whether an instance becomes full, or comes back from that.
+/// Decides whether an instance enters or leaves the `storage-full` status.
 fn decide_full(status: Status, space: DiskSpace, serves: bool) -> Option<StatusMove> {
     let full = |message| moved(Status::StorageFull, message, EventCategory::LowStorage);
     match (status, space) {

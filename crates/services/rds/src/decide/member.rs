@@ -3,10 +3,10 @@
 //! Invariants
 //! - An engine is started as leader only at the topology's epoch, by a node that holds its lease, on a copy that
 //!   led at this epoch before or is new.
-//! - A copy that led at an older epoch, or followed an older lineage, is realigned before it follows. That writes into the
-//!   copy, so it is for standbys, whose primary has everything. A read replica may be the last copy that there is: it follows
-//!   from where it is, and is replaced when it cannot.
-//! - A follower's copy is removed only with its instance, or for one that is whole.
+//! - A copy that led at an older epoch, or followed an earlier primary, is rewound or recopied (realigned) before it follows.
+//!   That writes into the copy, so it is for standbys, whose primary has everything. A read replica may be the last copy that
+//!   there is: it follows from where it is, and is replaced when it cannot.
+//! - A follower's copy is removed only with its instance, or once a complete replacement exists.
 
 use std::net::SocketAddr;
 
@@ -39,7 +39,7 @@ pub struct UpstreamFacts {
 /// The state of the copy on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CopyFacts {
-    /// Nothing, or what an interrupted copy left.
+    /// No data, or the remains of an interrupted copy.
     None,
     /// A whole copy of another incarnation than the topology asks for.
     Outdated,
@@ -54,9 +54,9 @@ pub enum CopyFacts {
 pub enum EngineFacts {
     /// No engine runs.
     Down,
-    /// An engine that leads.
+    /// The engine runs as a primary.
     Leads,
-    /// An engine that follows.
+    /// The engine runs as a standby or read replica.
     Follows,
 }
 
@@ -106,15 +106,15 @@ pub enum MemberStep {
     Remove,
     /// Make an empty database.
     Initialize,
-    /// Copy the upstream's data; a copy that is there stays until this one is whole.
+    /// Copy the upstream's data. Any existing copy stays until the new one is complete.
     Copy(UpstreamFacts),
     /// Follow an upstream of another instance or epoch from the copy's current position, without a rewind.
     Turn(UpstreamFacts),
-    /// Stop the engine, bring the copy in line with the upstream.
+    /// Stop the engine, and rewind or recopy its data so that it can follow this upstream.
     Realign(UpstreamFacts),
     /// Start the engine as leader.
     StartLeader,
-    /// Start the engine as follower; of nobody, when it is about to be promoted.
+    /// Start the engine as a standby or replica. It has no upstream if it is about to be promoted.
     StartFollower(Option<UpstreamFacts>),
     /// Go on bringing the data to another major version.
     Upgrade,
@@ -133,7 +133,7 @@ pub enum MemberStep {
     Resume,
     /// Have a follower's copy count as outdated, so that a fresh one is made.
     Rebuild,
-    /// The copy that was called lost is there again.
+    /// The data that was reported lost has reappeared.
     Found,
 }
 

@@ -1,4 +1,4 @@
-//! Tables of a member's next step.
+//! Table-driven tests of the decision on a member's next step.
 
 use super::*;
 

@@ -34,13 +34,14 @@ pub fn decide_renewal(instance: &Instance) -> Order {
 pub enum RenewalStep {
     /// Leave the standby as it is.
     Keep,
-    /// Start the engine again.
+    /// Restart the standby with the new class or version.
     Restart,
     /// Say that the standby can take over.
     HandOver,
 }
 
-/// Decides for the standby on `node`, whose engine may have been started with another class or version than the instance has.
+/// Decides the next step of a class or version change for the standby on `node`, whose engine may have been started with another
+/// class or version than the instance has.
 #[must_use]
 pub fn decide_standby_renewal(
     topology: &Topology,

@@ -1,7 +1,7 @@
 //! Decisions about the second standby of a Multi-AZ DB cluster.
 //!
-//! Invariant: the two standbys change places only while the primary serves, and the one that comes first is not in sync from then
-//! on until the primary has waited for it.
+//! Invariant: the synchronous and asynchronous standbys swap roles only while the primary serves. The newly synchronous one is
+//! not in sync until the primary has waited for it.
 
 use crate::model::{MemberState, Topology};
 
@@ -25,7 +25,7 @@ pub struct SecondFacts<'a> {
 pub enum SecondStep {
     /// Leave the standbys as they are.
     Keep,
-    /// Let the two standbys change places.
+    /// Swap the roles of the synchronous and the asynchronous standby.
     Exchange,
     /// Create the second standby in the zone that has no member.
     Place,
@@ -70,7 +70,7 @@ mod tests {
         format!("us-east-1{letter}-1").parse().unwrap()
     }
 
-    /// Led from zone a, with standbys in b and c.
+    /// A topology with the primary in zone a, and standbys in b and c.
     fn cluster() -> Topology {
         let mut topology = Topology {
             epoch: Epoch(2),

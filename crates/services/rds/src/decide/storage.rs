@@ -21,7 +21,7 @@ const FIGURE_EVERY: Duration = Duration::from_secs(60);
 const LOW_PERCENT: u64 = 10;
 const AMPLE_PERCENT: u64 = 12;
 
-/// How much an instance may hold.
+/// An instance's allocated storage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Allocation {
     /// `AllocatedStorage`.
@@ -86,7 +86,7 @@ pub fn growth_min(gib: u32) -> u32 {
 pub struct GrowthRules {
     /// How long storage must be low before it grows.
     pub after_ms: u64,
-    /// Time between a growth, or an increase on request, and the next one.
+    /// The cooldown between a storage increase, automatic or requested, and the next automatic one.
     pub apart_ms: u64,
 }
 
@@ -118,7 +118,7 @@ pub enum StorageStep {
     Refuse(String),
 }
 
-/// Decides what is due, going by what the primary's agent reports of its data.
+/// Decides the next storage change, from the usage that the primary's agent reports.
 #[must_use]
 pub fn decide_storage(
     instance: &Instance,
@@ -168,8 +168,8 @@ pub fn decide_storage(
     }
 }
 
-/// Decides how far storage grows of which little is free. As on AWS it does not where the least growth would reach the threshold,
-/// and goes up to the threshold where the next one would.
+/// Decides how far low storage autoscales. As at AWS, it does not grow if the minimum step would reach the maximum threshold, and
+/// grows to the threshold if the following step would.
 fn decide_growth(
     allocation: Allocation,
     most: u32,
@@ -201,7 +201,7 @@ fn decide_growth(
     StorageStep::Grow(if is_last { most } else { grown.gib })
 }
 
-/// How much data there was within the last hour.
+/// Samples of the data's size over the last hour.
 #[derive(Debug, Default)]
 pub struct LastHour {
     figures: VecDeque<(Instant, u64)>,

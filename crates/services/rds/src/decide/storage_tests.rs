@@ -1,4 +1,4 @@
-//! Tables of what is due to an instance's storage.
+//! Table-driven tests of the decisions about an instance's storage.
 
 use super::*;
 use crate::api::tests::world::World;
@@ -19,7 +19,7 @@ fn allocation(gib: u32) -> Allocation {
     }
 }
 
-/// An instance of 20 GiB that may grow to `most`, with this past.
+/// An instance of 20 GiB that may grow to `most`, with this storage state.
 async fn instance(most: Option<u32>, storage: StorageState) -> Instance {
     let world = World::new().await;
     world.available("one", "").await;
@@ -107,7 +107,7 @@ async fn storage_grows_after_five_minutes_by_the_greatest_of_three() {
     assert_eq!(decide(&soon, 19 * GIB, 0), None);
     let mut due = instance(Some(1_000), low_for(300_000)).await;
     assert_eq!(decide(&due, 19 * GIB, 0), Some(StorageStep::Grow(30)));
-    // 19 GiB and seven times 3 more, where 20 are allocated.
+    // 19 GiB used of 20 allocated, plus seven hours of growth at 3 GiB an hour.
     assert_eq!(decide(&due, 19 * GIB, 3 * GIB), Some(StorageStep::Grow(40)));
     assert_eq!(
         decide(&due, 19 * GIB, 900 * GIB),

@@ -44,7 +44,7 @@ impl StreamWatch {
     }
 }
 
-/// The fresh copy beside the present one.
+/// The state of a fresh copy of the upstream's data, made to replace a follower's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FreshCopy {
     /// There is no fresh copy, or only one from an older source or epoch.

@@ -3,8 +3,8 @@
 //! Invariant: the engine stops waiting only after the catalog says that the standby is not in sync; the catalog
 //! says that it is in sync only after the engine waits.
 //!
-//! A declaration whose answer did not come may be made later. So the engine stops waiting only after a write that such
-//! a declaration cannot follow: `declared` stays true until the opposite is written.
+//! An in-sync declaration that timed out may still commit later. So the engine stops waiting only after a write that such a
+//! declaration cannot follow: `declared` stays true until the opposite is written.
 
 /// The lag below which commits would wait only briefly for a follower.
 pub const CAUGHT_UP_BYTES: u64 = 16 << 20;
@@ -16,7 +16,7 @@ pub const CAUGHT_UP_MS: u64 = 2_000;
 pub struct SyncFacts {
     /// The catalog's in-sync flag, as the agent last read it.
     pub in_sync: bool,
-    /// Whether "in sync" was sent to the catalog and nothing that denies it was written since, whatever was answered.
+    /// Whether an in-sync declaration was sent to the catalog, whatever the reply, and has not been withdrawn since.
     pub declared: bool,
     /// Whether the engine waits for the standby before it acknowledges.
     pub waits: bool,
@@ -33,13 +33,13 @@ pub struct SyncFacts {
 pub enum SyncStep {
     /// Leave synchronous replication as it is.
     Keep,
-    /// Make the engine wait, by the sync barrier.
+    /// Enable synchronous replication, and verify that every commit waits for the standby (the sync barrier).
     StartWaiting,
     /// Write `in_sync` to the catalog.
     DeclareInSync,
     /// Clear `in_sync` in the catalog.
     DeclareNotInSync,
-    /// Let the engine go on alone.
+    /// Let commits complete without waiting for the standby.
     StopWaiting,
 }
 

@@ -23,7 +23,7 @@ impl TemporarySpace {
         }
     }
 
-    /// The part of this space that the disk has.
+    /// Caps this space for temporary files at what the disk has available.
     #[must_use]
     pub fn on(self, disk: Disk, files: TemporaryFiles) -> TemporarySpace {
         let most = disk.temporary_bytes_max(files.session_bytes);
@@ -42,7 +42,8 @@ impl TemporarySpace {
             .max(self.least_bytes)
     }
 
-    /// Whether sessions must end. Only growth counts: files that no session's end frees must not end all of them.
+    /// Whether sessions must be terminated for exceeding the space for temporary files. Only growth counts, so that files which
+    /// no termination frees do not end every session.
     #[must_use]
     pub fn is_outgrown(self, before: TemporaryFiles, now: TemporaryFiles) -> bool {
         let shared_max = self.free_bytes.max(self.least_bytes);

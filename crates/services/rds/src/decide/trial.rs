@@ -7,15 +7,15 @@ use quorate_base::{Epoch, UnixMillis};
 
 use crate::model::{ChecksumOrder, ChecksumOutcome, Restore};
 
-/// How long the primary may read: its snapshot keeps old rows from being removed.
+/// The time limit for computing checksums on the primary: its snapshot keeps old rows from being removed.
 const READ_MAX_MS: u64 = 120_000;
 /// How long a trial waits for checksums and for their log. A node of an earlier version takes none.
 const WAIT_MAX_MS: u64 = 600_000;
 
-/// The next step to a trial that is due.
+/// The next step towards a trial restore that is due.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TrialStep {
-    /// This order for checksums replaces the present one.
+    /// Request new checksums from the primary, replacing any earlier request.
     Order(ChecksumOrder),
     /// The trial begins with this restore.
     Begin(Restore),

@@ -1,7 +1,8 @@
 //! The steps of an upgrade to another major version before the data is converted, and those of its read replicas.
 //!
-//! PostgreSQL's replicas cannot read the log of another major version: they are upgraded with their source, by a copy of what that
-//! has then. Those of the others follow a source of their own or of an earlier version, so they are upgraded first.
+//! PostgreSQL's replicas cannot read the log of another major version: they are upgraded with their source, by a copy of what
+//! that has then. Replicas of MySQL and MariaDB follow a source of their own or of an earlier version, so they are upgraded
+//! first.
 
 use quorate_control::Stored;
 
@@ -20,8 +21,8 @@ pub enum UpgradeStep {
     GiveUp,
 }
 
-/// Decides what is due. `days` is how long backups are kept; `saved` is how far the snapshot is that is taken first, none when
-/// it is gone.
+/// Decides a major upgrade's next step. `days` is the backup retention. `saved` is the pre-upgrade snapshot's status, or none if
+/// that is gone.
 #[must_use]
 pub fn decide_upgrade(
     upgrade: &MajorUpgrade,
@@ -48,7 +49,7 @@ pub enum ReplicaStep {
     Stay,
 }
 
-/// Whether a replica can go on from where it is with what `source` logs.
+/// Whether a replica can keep applying the log of `source` without being rebuilt.
 #[must_use]
 pub fn can_follow(replica: &Instance, source: &Instance) -> bool {
     !replica.program().traits().replicates_pages
@@ -216,7 +217,7 @@ mod tests {
         assert!(!can_follow(&replica, &source));
         assert_eq!(decide_replica(&replica, &source), None);
 
-        // A replica that was created just before the upgrade; its group is its own.
+        // A replica that was created just before the upgrade; it has its own parameter group.
         source.settings.parameter_group = String::from("own16");
         replica.upgrade = None;
         replica.settings.parameter_group = String::from("own15");

@@ -97,7 +97,8 @@ pub(super) fn decide_role(global: &GlobalCluster, here: &RegionName, cluster: &C
     next
 }
 
-/// Adds the changes that are due to the cluster, to its source and to its followers.
+/// Adds the catalog writes that give this region's cluster its role in the global cluster, including its source and follower
+/// records.
 pub(super) fn align(
     view: &View,
     here: &RegionName,

@@ -1,4 +1,5 @@
-//! Keeps the regions' copies of the records equal. A change is a compare-and-set in the home region; the rest is gossip.
+//! Keeps the regions' copies of global clusters' records equal. A change is a compare-and-set in the primary's (home) region; the
+//! rest is gossip.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -108,14 +109,14 @@ impl Copies {
         read: &GlobalCluster,
         next: &GlobalCluster,
     ) -> Result<GlobalCluster, CatalogError> {
-        // This region may not know yet that it has become the home.
+        // This region may not know yet that it has become the record's owner (home region).
         self.store(id, next, |own| {
             own.rank() <= read.rank() && read.home == self.owner.region
         })
         .await
     }
 
-    /// Changes a record in its home region. `edit` may run several times.
+    /// Changes a global cluster's record in the primary's (home) region, which owns it. `edit` may run several times.
     pub(crate) async fn change<E: From<CatalogError>>(
         &self,
         id: &str,

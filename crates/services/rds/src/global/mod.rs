@@ -1,8 +1,8 @@
 //! Global clusters: their records, the copies of those in other regions, and the decisions (`docs/design/global-database.md`).
 //!
 //! Invariants
-//! - Within one history, only the home region changes the record, and only its cluster takes writes.
-//! - A cluster whose history is not the record's follows nobody, and keeps its volume until a snapshot has it.
+//! - Between two failovers, only the primary's (home) region changes the record, and only its cluster takes writes.
+//! - A cluster that a failover left on an older history of writes follows nobody, and keeps its volume until a snapshot has it.
 //!
 //! Must not know how a log travels: secondaries are replica clusters, which `regions` connects.
 

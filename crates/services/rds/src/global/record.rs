@@ -32,7 +32,7 @@ pub struct GlobalCluster {
     pub version: u64,
     pub members: BTreeMap<RegionName, GlobalMember>,
     pub transition: Option<Transition>,
-    /// Where the last failover left the former primary's log.
+    /// The position in the former primary's log at which the last failover diverged from it.
     pub fork: Option<Position>,
     /// The last event for all members, with the version that it was added to.
     pub news: Option<(u64, String)>,
@@ -68,7 +68,7 @@ pub enum Transition {
         deadline: UnixMillis,
         epoch: Epoch,
     },
-    /// The home has moved, and its cluster is being promoted.
+    /// The record's ownership has moved to the new primary's region, whose cluster is being promoted.
     Promoting { from: RegionName, is_failover: bool },
 }
 
@@ -131,7 +131,7 @@ impl GlobalCluster {
         self.news = Some((self.version, message));
     }
 
-    /// Makes `to` the home region, and returns the former one.
+    /// Makes `to` the primary's (home) region, which owns the record, and returns the former one.
     pub(crate) fn move_home(&mut self, to: &RegionName) -> RegionName {
         self.term += 1;
         self.members
@@ -147,8 +147,8 @@ impl GlobalCluster {
         });
     }
 
-    /// Fails over to `to`, which begins a new history of writes. This is the only change that needs no consent of the home
-    /// region.
+    /// Fails over to `to`, which begins a new history of writes. This is the only change that needs no consent of the current
+    /// primary's region.
     pub(crate) fn fail_over(&mut self, to: &RegionName, now: UnixMillis) {
         self.history = Lineage {
             since: now.max(UnixMillis(self.history.since.0 + 1)),

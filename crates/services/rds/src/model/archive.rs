@@ -13,7 +13,7 @@ pub struct ArchiveReport {
 }
 
 impl ArchiveReport {
-    /// The key in the session.
+    /// This report's key among the observations that a node sends with its session.
     pub const KEY: &'static str = "archive";
 }
 

@@ -11,8 +11,8 @@ use quorate_engines::{LogPlace, Rotation};
 
 use crate::model::{ChecksumOrder, Proved, Restore, Settings, Trial};
 
-/// A place in an instance's archived log. It counts bytes within a chain, and rises over all of the instance's life. An engine's own
-/// places begin anew, or go back a little, with each promotion.
+/// A position in an instance's archived log. It counts bytes within a gapless chain of log, and rises over all of the instance's
+/// life. An engine's own log positions begin anew, or go back a little, with each promotion.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct LogOffset(pub u64);
@@ -22,7 +22,7 @@ pub struct LogOffset(pub u64);
 pub struct Archiver {
     /// The epoch in which that engine leads.
     pub epoch: Epoch,
-    /// The run's name.
+    /// The unique name of this run of the archiver.
     pub run: String,
 }
 
@@ -41,7 +41,7 @@ pub struct InstanceBackup {
     /// The deleted instance, where its backups are retained for the rest of their period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retained: Option<Retained>,
-    /// The restore that shows, or last tried to show, that the backups are of use.
+    /// The current or last trial restore, which verifies the backups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<Trial>,
     /// The last successful trial restore.
@@ -50,7 +50,7 @@ pub struct InstanceBackup {
     /// The checksums for the trial that is due or under way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checksums: Option<ChecksumOrder>,
-    /// Where the next checksums begin, of data that is too large for one run.
+    /// Where the next checksum run continues, if the data is too large for one run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rotation: Option<Rotation>,
     /// The last time that the log was found not to reproduce the primary's data.
@@ -136,7 +136,7 @@ impl InstanceBackup {
         change(&mut record).then_some(record)
     }
 
-    /// Overrules the archiver's run, so that its agent begins another.
+    /// Fences the current archiver run, so that its agent starts a new one.
     pub fn restart_archiver(&mut self) {
         if let Some(archiver) = &mut self.archiver {
             archiver.run.clear();
@@ -149,7 +149,7 @@ impl InstanceBackup {
         self.trial.as_ref()?.restore.as_ref()
     }
 
-    /// Lets the present checksums go, with their objects.
+    /// Discards the current checksums, and marks their archive objects for deletion.
     pub fn drop_checksums(&mut self, resource_id: &str) {
         let order = self.checksums.take();
         self.going

@@ -58,7 +58,7 @@ pub enum EventCategory {
     Failure,
     /// Space is short.
     LowStorage,
-    /// Versions and upkeep.
+    /// Version upgrades and other maintenance.
     Maintenance,
     /// An informational event.
     Notification,

@@ -23,13 +23,13 @@ pub struct Host {
     /// The versions of programs whose users cannot log in with IAM tokens there, with the reason.
     #[serde(default)]
     pub without_tokens: BTreeMap<String, String>,
-    /// Whether the node reads snapshots in packs, and knows which packs must stay when one is removed.
+    /// Whether the node reads snapshots stored in shared data files (packs), and knows which packs must stay when one is removed.
     #[serde(default)]
     pub reads_packs: bool,
     /// Whether the node reads snapshots that are still to be prepared, and has the tool for that beside each MariaDB.
     #[serde(default)]
     pub prepares_snapshots: bool,
-    /// The versions of programs that lack there what Aurora's drivers ask for, with the reason.
+    /// The engine versions on this host that lack the tables that Aurora's drivers query, with the reason.
     #[serde(default)]
     pub without_aurora_tables: BTreeMap<String, String>,
     /// Whether the node answers an [`EngineInquiry`], and leaves out the parameters that a group marks as ignored.
@@ -49,7 +49,7 @@ pub struct Host {
 /// An engine that a host can run.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct EngineVersion {
-    /// The program: `postgres` or `mariadb`.
+    /// The program: `postgres`, `mysql` or `mariadb`.
     pub engine: String,
     /// The program's version, as in `15.18`.
     pub version: String,

@@ -49,8 +49,8 @@ pub struct Instance {
     pub endpoint: EndpointAddress,
     /// Tags.
     pub tags: Vec<Tag>,
-    /// The parameter group's revision that the primary's engine was last started or reloaded with, and whether
-    /// a static parameter waits for a reboot: gives `ParameterApplyStatus`.
+    /// A digest of the parameters that the primary's engine was last started or reloaded with, and whether a static parameter
+    /// waits for a reboot: gives `ParameterApplyStatus`.
     pub parameters_applied: ParametersApplied,
     /// Fingerprint of the master verifier that the engine was last given (`PasswordVerifier::fingerprint`).
     pub credentials_applied: Option<String>,
@@ -92,7 +92,7 @@ pub struct FormerName {
     pub at: EndpointAddress,
 }
 
-/// How far the engine has taken its parameter group in.
+/// The status of applying a parameter group to an engine.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ParametersApplied {
     /// A digest of the parameters that the running engine was last given; empty before the first start.
@@ -155,7 +155,7 @@ pub struct PendingChanges {
 }
 
 impl PendingChanges {
-    /// Whether nothing waits.
+    /// Whether no change is pending.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         *self
@@ -166,7 +166,7 @@ impl PendingChanges {
     }
 }
 
-/// An operation that a user ordered once.
+/// A one-time operation that a user or the controller has requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Order {
     /// `RebootDBInstance` without failover: the primary's engine restarts.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Set while the resource's key is not enabled. Its stored status stays one that older releases read.
+/// Set while the resource's KMS key is not enabled. Its stored status stays one that older releases read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyLock {
     /// Whether the resource starts when the key is back. One that its user had stopped does not.
@@ -12,7 +12,7 @@ pub struct KeyLock {
 }
 
 impl KeyLock {
-    /// AWS's status while the key can come back.
+    /// AWS's status while the KMS key can still be re-enabled.
     pub const RECOVERABLE: &str = "inaccessible-encryption-credentials-recoverable";
     /// AWS's status once the KMS key is deleted.
     pub const FINAL: &str = "inaccessible-encryption-credentials";
@@ -27,7 +27,8 @@ impl KeyLock {
         }
     }
 
-    /// Whether deletion protection counts. A resource without its key takes no modification, so it could never be deleted.
+    /// Whether deletion protection counts. A resource whose KMS key is unusable takes no modification, so it could never be
+    /// deleted.
     pub(crate) fn keeps_protection(lock: Option<KeyLock>) -> bool {
         lock.is_none_or(|lock| !lock.is_final)
     }

@@ -32,9 +32,10 @@ pub struct MemberReport {
 /// How soon a standby could serve.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Takeover {
-    /// Whether a planned failover is to wait: the standby has not seen its order, or not applied all that came before.
+    /// Whether a planned failover must wait, because the standby has not seen the request, or has not applied all earlier
+    /// changes.
     pub waits: bool,
-    /// Whether it would take more than seconds.
+    /// Whether a failover to this standby would take more than seconds.
     pub is_slow: bool,
 }
 
@@ -43,7 +44,7 @@ pub struct Takeover {
 pub struct DataReport {
     /// Bytes of tables and indexes, with `log_bytes` once those count; none until they were measured.
     pub bytes: Option<u64>,
-    /// Bytes of log files, and of the log that users hold back; unknown to agents of earlier versions.
+    /// Bytes of log files, and of the WAL or binlog that is retained for users; unknown to agents of earlier versions.
     #[serde(default)]
     pub log_bytes: Option<u64>,
     /// The free bytes of the allocated storage.
@@ -60,13 +61,13 @@ pub struct DataReport {
 pub enum EngineState {
     /// No process.
     Down,
-    /// A copy is being made or realigned.
+    /// The data is being copied or rewound.
     Building,
     /// Started, and not serving yet.
     Starting,
-    /// Follows another engine.
+    /// The engine runs as a standby or read replica.
     Following,
-    /// Leads.
+    /// The engine runs as the primary.
     Leading,
 }
 

@@ -1,6 +1,7 @@
 //! How a topology changes when a copy has lost commits (`docs/design/older-copies.md`). Pure.
 //!
-//! Invariant: a copy that is behind is not in sync, and leads only after a user has accepted the loss.
+//! Invariant: a copy that may have lost acknowledged commits (is behind) is not in sync, and leads only after a user has accepted
+//! the loss.
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::Rollback;
@@ -16,7 +17,7 @@ impl Topology {
             .is_some_and(|member| member.behind.is_some())
     }
 
-    /// Whether the primary's copy is behind.
+    /// Whether the primary's copy may have lost acknowledged commits.
     #[must_use]
     pub fn is_primary_behind(&self) -> bool {
         self.primary
@@ -38,7 +39,7 @@ impl Topology {
         }
     }
 
-    /// Marks a copy as behind.
+    /// Marks a copy as possibly lacking acknowledged commits.
     pub fn fall_behind(&mut self, node: &NodeId, evidence: Behind) {
         if self.is_promotable(node) {
             self.in_sync = false;
@@ -48,7 +49,7 @@ impl Topology {
         }
     }
 
-    /// The former primary, if its successor was found to be behind before it served.
+    /// The former primary, if its successor was found to have lost commits before it served.
     #[must_use]
     pub fn better_predecessor(&self) -> Option<&NodeId> {
         let from = &self.failover.as_ref()?.from;

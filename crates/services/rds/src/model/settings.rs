@@ -13,7 +13,7 @@ pub struct Settings {
     pub engine: String,
     /// As in `15.18`; one of the versions that hosts report.
     pub engine_version: String,
-    /// The version that was asked for, where `engine_version` stands for it: users are told this one.
+    /// The requested version, if `engine_version` substitutes for it. The API reports this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version_asked: Option<String>,
     /// As in `db.t3.micro`.

@@ -74,7 +74,7 @@ impl SnapshotObject {
     /// The suffix of a manifest's name. The name tells the format, as an older gateway drops fields when it copies a record.
     pub const MANIFEST_ENDING: &'static str = ".manifest";
 
-    /// Whether it is the manifest of packs (formats 2 and 3), and not the data itself (format 1).
+    /// Whether it is a manifest that lists data files, called packs (formats 2 and 3), and not the data itself (format 1).
     #[must_use]
     pub fn is_manifest(&self) -> bool {
         self.name.ends_with(Self::MANIFEST_ENDING)

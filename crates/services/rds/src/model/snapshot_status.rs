@@ -17,7 +17,7 @@ pub enum SnapshotStatus {
 }
 
 impl SnapshotStatus {
-    /// The word on the wire.
+    /// The status string in AWS's API.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

@@ -4,13 +4,14 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
 
-/// An instance's storage beside its settings.
+/// The observed state of an instance's storage limit and autoscaling.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StorageState {
     /// Whether `AllocatedStorage` is enforced. That begins once it is known to fit the initial data, or what an earlier release
     /// let grow.
     pub is_limit: bool,
-    /// Whether logs count against the limit. They do once it is known to hold those that an earlier version let the instance keep.
+    /// Whether logs count against the storage limit. That begins once the limit is known to fit the logs that an earlier release
+    /// let accumulate.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub counts_logs: bool,
     /// Since when free storage has been low.

@@ -22,7 +22,7 @@ pub struct Topology {
     /// The node that leads at `epoch`: for a read replica, the node that the endpoint and the standby depend on. None until the
     /// controller has placed the instance.
     pub primary: Option<NodeId>,
-    /// The epoch at which the primary's agent last reported that its engine accepts what it should.
+    /// The epoch at which the primary's agent last reported that its engine serves clients.
     pub serving: Option<Epoch>,
     /// The epoch at which the primary has written the checkpoint that copies and rewinds of others start from.
     pub followable: Option<Epoch>,
@@ -30,19 +30,19 @@ pub struct Topology {
     pub in_sync: bool,
     /// Whether the primary's agent knows that its engine is dead and promised not to start it again at this epoch.
     pub primary_down: bool,
-    /// Everything this instance has on disk, the primary included.
+    /// The instance's data copies by node, including the primary's.
     pub members: BTreeMap<NodeId, Member>,
     /// The failover under way, from decision to the first report of the new primary.
     pub failover: Option<Failover>,
-    /// The member that is to take the place of the one whose node leaves the region: of the standby, or of a read replica's
-    /// only one. It follows the primary until it has everything.
+    /// The member that is to replace a standby or read replica whose node is leaving the region. It follows the primary until it
+    /// has caught up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub successor: Option<NodeId>,
-    /// The second standby, of a Multi-AZ DB cluster. Commits do not wait for it, and it does not come to lead from there: it changes
-    /// places with the other one first.
+    /// The asynchronous second standby of a Multi-AZ DB cluster. It must swap roles with the synchronous one before it can be
+    /// promoted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub second: Option<NodeId>,
-    /// The newest number that a copy was given; 0 before the first, and in records of earlier versions.
+    /// The newest incarnation number that a copy was given; 0 before the first, and in records of earlier versions.
     #[serde(default, skip_serializing_if = "is_none_yet")]
     pub last_incarnation: u32,
     /// The epoch with which the data became that of another major version. Earlier log cannot be replayed past it.
@@ -78,7 +78,7 @@ pub struct Member {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Behind {
-    /// Its node's disk is older than this stamp.
+    /// The node's disk was rolled back to before this stamp.
     Disk(DiskStamp),
     /// Its log ends before the standby's or the archive's.
     Log,
@@ -92,7 +92,7 @@ pub enum MemberState {
     Placed,
     /// A copy is being made, or brought in line with a new primary.
     Building,
-    /// The engine runs, as what the topology says it is.
+    /// The engine runs in the role that the topology assigns.
     Running,
     /// The engine is stopped on request.
     Stopped,
@@ -103,7 +103,7 @@ pub enum MemberState {
 /// A member's current role, derived from the topology.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
-    /// Leads.
+    /// The instance's primary.
     Primary,
     /// Follows the primary of its own instance.
     Standby,
@@ -114,7 +114,7 @@ pub enum Role {
 pub struct Failover {
     /// The node that led before.
     pub from: NodeId,
-    /// Why, in the words of the event.
+    /// The failover's reason, as its event states it.
     pub reason: String,
     /// When it was decided.
     pub started_at: UnixMillis,

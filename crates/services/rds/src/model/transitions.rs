@@ -21,7 +21,8 @@ impl Topology {
         self.members.insert(node.clone(), member);
     }
 
-    /// A number that no copy of this instance has had. Earlier versions took the clock's seconds; it goes on above them.
+    /// An incarnation number that no copy of this instance has had. Earlier versions took the clock's seconds; it goes on above
+    /// them.
     fn next_incarnation(&mut self, now: UnixMillis) -> u32 {
         let known = self.members.values().map(|member| member.incarnation);
         let known = known.max().unwrap_or_default();
@@ -36,7 +37,7 @@ impl Topology {
     /// Promotes the standby, at the next epoch.
     ///
     /// # Panics
-    /// When the standby may lack something.
+    /// If the standby may lack acknowledged commits.
     pub fn promote(&mut self, to: &NodeId, reason: &str, now: UnixMillis) {
         assert!(self.is_promotable(to), "only a standby in sync is promoted");
         let from = self.primary.replace(to.clone());
@@ -55,8 +56,8 @@ impl Topology {
         }
     }
 
-    /// The primary's copy is replaced by one in another major version: a new incarnation of it, at the next epoch. Nobody can
-    /// follow from where it is, so its followers go.
+    /// The primary's copy is replaced by one in another major version: a new incarnation of it, at the next epoch. Its standbys
+    /// cannot replicate across the upgrade, so they are removed.
     pub fn upgrade(&mut self, now: UnixMillis) {
         let incarnation = self.next_incarnation(now);
         let primary = self.primary.clone();
@@ -178,7 +179,7 @@ mod tests {
         format!("us-east-1{zone}-1").parse().unwrap()
     }
 
-    /// Led from zone a, with a standby in zone b.
+    /// A topology with the primary in zone a, and a standby in zone b.
     fn pair() -> Topology {
         let mut topology = Topology {
             epoch: Epoch(3),

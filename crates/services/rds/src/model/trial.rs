@@ -34,7 +34,7 @@ pub struct Proved {
 pub struct ChecksumOrder {
     /// When it was made.
     pub asked_at: UnixMillis,
-    /// How long the primary may read.
+    /// The time limit for computing the checksums on the primary.
     pub within_ms: u64,
     /// The request's outcome.
     pub outcome: Option<ChecksumOutcome>,

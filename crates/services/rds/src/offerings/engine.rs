@@ -152,7 +152,7 @@ impl ApiEngine {
         }
     }
 
-    /// The program that runs the versions of a major one.
+    /// The program that runs this major version of the engine.
     #[must_use]
     pub fn program_of(self, major: &str) -> Program {
         let has_own = self == ApiEngine::Mysql && major != MYSQL_MAJOR;
@@ -258,7 +258,7 @@ pub fn matches_version(engine_version: &str, asked: &str) -> bool {
         || stands_for(engine_version, asked)
 }
 
-/// The version that users are told in place of one that stands for it.
+/// The requested version to report to users, if `engine_version` substitutes for it.
 #[must_use]
 pub fn version_asked(engine_version: &str, asked: Option<&str>) -> Option<String> {
     asked
@@ -276,8 +276,8 @@ pub fn is_downgrade(told: &str, asked: &str) -> bool {
         && version_key(asked) < version_key(told)
 }
 
-/// Whether a version can stand in for another one that hosts need not have: minor versions only fix bugs, and of MySQL there is
-/// one.
+/// Whether an installed version can substitute for a requested one of the same major version. Later minor versions only fix bugs,
+/// and MariaDB substitutes for any minor version of MySQL.
 fn stands_for(engine_version: &str, asked: &str) -> bool {
     if let Some(beginning) = aurora_beginning(engine_version) {
         return asked.starts_with(beginning) && marked(asked).is_none();

@@ -34,7 +34,7 @@ pub enum FormulaError {
     /// A divisor is zero.
     #[error("the formula `{0}` divides by zero")]
     DivisionByZero(String),
-    /// Nested or written too long.
+    /// The formula is nested too deeply, or is too long.
     #[error(
         "the formula is nested deeper than {DEPTH_MAX} or longer than {FORMULA_BYTES_MAX} bytes"
     )]
@@ -170,7 +170,7 @@ impl Parser<'_> {
         }
     }
 
-    /// A number or a name; empty when neither stands here.
+    /// Parses a number or a name at the current position; empty if there is neither.
     fn word(&mut self) -> String {
         self.skip_spaces();
         let rest = &self.text[self.at..];

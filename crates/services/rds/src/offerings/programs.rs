@@ -9,7 +9,7 @@ use super::added_parameters::{ADDED, Added, OF_MYSQL};
 use super::rules::{self, Rules, is_among};
 use super::{AuditSetting, ParameterDefault, PasswordVerifier, Program, audit, defaults};
 
-/// The facts of one program.
+/// The properties in which one database program differs from the others.
 pub struct Traits {
     name: &'static str,
     title: &'static str,
@@ -43,7 +43,7 @@ pub struct Traits {
     pub has_option_file: bool,
     /// How many leading version components must match for two versions to run each other's data.
     pub(super) series_numbers: usize,
-    /// Major versions with the only one that they can be upgraded to.
+    /// Major versions that can be upgraded to only one other, each with that target.
     pub(super) upgrade_steps: &'static [(&'static str, &'static str)],
     /// The major versions that Quorate has modules for; none if it needs none.
     pub(super) module_majors: Option<RangeInclusive<u32>>,
@@ -205,7 +205,7 @@ impl Program {
         self.traits().page_bytes
     }
 
-    /// The form in which it keeps a password.
+    /// Hashes a password into the form that this program stores.
     #[must_use]
     pub fn verifier(self, password: &str) -> PasswordVerifier {
         (self.traits().verifier)(password)

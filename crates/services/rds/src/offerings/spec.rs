@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 pub struct ParameterSpec {
     /// As in `work_mem`.
     pub name: String,
-    /// When the engine takes a change in.
+    /// When a change of the parameter takes effect.
     pub context: ParameterContext,
     /// `bool`, `integer`, `real`, `string`, `enum`, or `words` for several words with commas between them.
     pub data_type: String,
@@ -21,7 +21,7 @@ pub struct ParameterSpec {
     pub description: String,
 }
 
-/// When the engine takes a change in.
+/// When a change of a parameter takes effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ParameterContext {
     /// Fixed when the engine was built or its data made: not modifiable.

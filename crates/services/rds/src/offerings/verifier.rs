@@ -23,7 +23,7 @@ const SALT_BYTES: usize = 16;
 pub struct PasswordVerifier(String);
 
 impl PasswordVerifier {
-    /// The hash that MariaDB checks a password against. Without a salt: one password has one of these.
+    /// The hash that MariaDB checks a password against. It is unsalted, so a password always has the same hash.
     #[must_use]
     pub fn native(password: &str) -> PasswordVerifier {
         PasswordVerifier(password_hash(password))

@@ -11,7 +11,7 @@ pub fn version_key(version: &str) -> Vec<u64> {
         .collect()
 }
 
-/// The numbers that all versions share which can run each other's data: PostgreSQL's first, the first two of the others.
+/// The version components that determine the data format: the first for PostgreSQL, and the first two for MySQL and MariaDB.
 fn series(program: Program, version: &str) -> Vec<u64> {
     let numbers = program.traits().series_numbers;
     version_key(version).into_iter().take(numbers).collect()
@@ -88,7 +88,7 @@ pub fn is_of_other_format(engine: &str, one: &str, other: &str) -> bool {
 mod tests {
     use super::*;
 
-    /// Columns: program, recorded, on the host, taken.
+    /// Columns: program, recorded version, installed versions, chosen version.
     #[test]
     fn data_is_run_by_the_recorded_version_or_the_newest_that_can() {
         use Program::{Mariadb, Postgres};

@@ -38,10 +38,11 @@ pub struct Interruption {
     pub reboot_of: Option<String>,
 }
 
-/// An interruption that gateways prepare for. Id in the catalog: the resource id of the database, or of the instance that reboots.
+/// A request that DB proxies drain their transactions before a planned failover or reboot. Id in the catalog: the resource id of
+/// the database, or of the instance that reboots.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drain {
-    /// The change.
+    /// The planned failover or reboot.
     pub interruption: Interruption,
     /// When it was announced.
     pub since: UnixMillis,
@@ -52,7 +53,7 @@ impl Record for Drain {
     const VERSION: u32 = 1;
 }
 
-/// Whether an interruption may begin.
+/// Whether DB proxies have drained, so that a planned failover or reboot may begin.
 #[derive(Debug)]
 pub enum Clearance {
     /// The interruption may begin.
@@ -201,7 +202,7 @@ impl Interruption {
         self.reboot_of.as_ref().unwrap_or(&self.database)
     }
 
-    /// The keys whose change may grant a pending clearance.
+    /// The catalog key prefix to watch while waiting for proxies to drain.
     pub fn inputs() -> String {
         key_of::<ProxyGateway>("")
     }

@@ -36,7 +36,7 @@ impl ProxyGateway {
     /// How often an unchanged record is written.
     pub const RENEW_MS: u64 = 5_000;
 
-    /// The worst that a gateway reports of a proxy's present target.
+    /// The worst health that any gateway reports for a proxy's current target.
     pub fn health_of(
         view: &View,
         proxy: &Proxy,

@@ -96,7 +96,7 @@ impl EngineFamily {
         }
     }
 
-    /// The word on the wire.
+    /// The value's name in AWS's API.
     pub fn as_str(self) -> &'static str {
         match self {
             EngineFamily::Mysql => "MYSQL",

@@ -16,7 +16,8 @@ const FILES_AT_ONCE: usize = 2;
 
 type Chain = LogChain<LogOffset>;
 
-/// Adds to `own` what the source's chains have from `first` on, below `folder`. Returns the source's names of the new files.
+/// Appends the source region's archived log, from the offset `first` on, to the local chains in `own`, under `folder`. Returns
+/// the source's names of the files to copy.
 fn decide_log(
     own: &mut Vec<Chain>,
     source: &[Chain],
@@ -90,7 +91,7 @@ impl Envoy {
                     InstanceBackup::resource(&following.id),
                 ),
             },
-            // A source that went back begins a chain above all that are here, so it is followed on.
+            // A source that was rolled back starts its next log chain above all offsets copied here, so replication can continue.
             may_begin: true,
             seed: None,
         };
@@ -132,7 +133,8 @@ impl Envoy {
         self.commit(txn).await
     }
 
-    /// Orders copies of the snapshots that are newer than all here; at first only of the newest. Returns the log's place of that one.
+    /// Requests copies of the source's snapshots that are newer than all local ones; at first only of the newest. Also returns
+    /// the newest one's log offset.
     fn new_snapshots(
         &self,
         following: &Following,
@@ -174,7 +176,7 @@ mod tests {
 
     use super::*;
 
-    /// Each run is its folder and its places, with one file for each step.
+    /// Builds a log chain from runs of folder, start offset and end offset, with one file per unit of offset.
     fn chain(runs: &[(&str, u64, u64)]) -> Chain {
         let run = |&(folder, after, end): &(&str, u64, u64)| LogRun {
             folder: folder.to_owned(),

@@ -1,4 +1,5 @@
-//! Brings a replica cluster its first snapshot from another region, and keeps this region's picture of its source up to date.
+//! Brings a replica cluster its first snapshot from another region, and keeps this region's cached record of its source up to
+//! date.
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, LinkError, Stored, Txn, View};
@@ -174,7 +175,8 @@ impl Envoy {
         }
     }
 
-    /// Orders the copy of the snapshot that was `taken` there, and hands it to the replica's restore once it is here.
+    /// Requests a copy of the initial snapshot that the source's region has `taken`, and gives it to the replica's restore once
+    /// it has arrived.
     fn take_seed(
         &self,
         following: &Stored<ClusterFollowing>,

@@ -1,7 +1,7 @@
 //! Brings the objects of a snapshot from another region's archive into this one's.
 //!
 //! A copy has its source's name below this region's folder of copies. So regions may share an archive, and snapshots that share
-//! packs there share them here.
+//! data files (packs) in the source's region share them here too.
 
 use std::io::{Read, Write};
 
@@ -129,7 +129,7 @@ impl Copied for ClusterSnapshot {
 }
 
 impl Envoy {
-    /// An event of a snapshot, unless that is a replica's seed, which users do not see.
+    /// An event of a snapshot, unless that is a replica's initial snapshot (seed), which users do not see.
     pub(super) fn told<S: Copied>(&self, id: &str, message: &str, category: EventCategory) -> Txn {
         if id.starts_with("seed:") {
             return Txn::new();
@@ -138,7 +138,8 @@ impl Envoy {
         Txn::new().put(&event_id, &event)
     }
 
-    /// Makes a snapshot available, or fails it. An error that may pass is left to the next step.
+    /// Copies a snapshot's objects from another region, and marks it as available or failed. A transient error is retried at the
+    /// next poll.
     pub(super) async fn copy<S: Copied>(&self, id: &str) -> Result<(), EnvoyError> {
         let Some(stored) = self.catalog.view().read::<S>(id)? else {
             return Ok(());

@@ -46,7 +46,7 @@ pub struct Envoy {
     pub owner: ResourceOwner,
     /// The address that this host's endpoints share.
     pub endpoint_address: IpAddr,
-    /// A folder for objects on their way. It is emptied at each start.
+    /// A scratch folder for objects that are being copied. It is emptied at each start.
     pub scratch: PathBuf,
     /// The reader of the manifests of clusters' snapshots.
     pub move_cluster_manifest: MoveManifest,
@@ -85,7 +85,7 @@ enum Job {
     CopyCluster(String),
     /// Exchange the records of global clusters with this region.
     Gossip(RegionName),
-    /// Report this region's member to the home region of this global cluster.
+    /// Report this region's member to the primary's (home) region of this global cluster.
     Report(String),
     /// Remove a follower whose region was unlinked, so that its source keeps no log for it.
     Forget(String),

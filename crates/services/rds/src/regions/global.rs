@@ -1,4 +1,4 @@
-//! The envoy's work for global clusters: gossip, and the report on this region's member.
+//! The cross-region polling task's work for global clusters: gossip, and the report on this region's cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};

@@ -20,7 +20,7 @@ pub(super) const VISIT_CLUSTER: &str = "rds.visit-cluster";
 /// The RPC that deregisters a follower. It takes the id of a `Following` that has ended.
 pub(super) const LEAVE: &str = "rds.leave";
 
-/// A record, by its id.
+/// The record to look up in another region, by its id.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Wanted {
     Instance(String),
@@ -30,7 +30,7 @@ pub(crate) enum Wanted {
     ClusterSnapshot(String),
 }
 
-/// An instance, with what limits its replicas.
+/// Another region's instance, with its number of read replicas.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Found {
     pub(crate) instance: Instance,
@@ -62,7 +62,7 @@ pub(super) enum News {
 pub(super) struct Source {
     pub(super) name: String,
     pub(super) instance: Instance,
-    /// A replica's seed, or the automated snapshots; by their identifiers.
+    /// A replica's initial snapshot (seed), or the automated snapshots, by identifier.
     pub(super) snapshots: Vec<(String, Snapshot)>,
     pub(super) chains: Vec<LogChain<LogOffset>>,
 }

@@ -170,7 +170,7 @@ async fn receive(node: Reception, from: RegionName, visit: Visit) -> Result<News
     })))
 }
 
-/// Orders the seed that a replica waits for. Its earlier seeds leave `snapshots`, and are deleted.
+/// Requests the initial snapshot (seed) that a replica waits for. Its earlier ones are removed from `snapshots`, and deleted.
 fn keep_seed(
     mut txn: Txn,
     source: &Stored<Instance>,

@@ -1,4 +1,4 @@
-//! Keeps this region's picture of a read replica's source up to date. The replica's agent goes by that picture.
+//! Keeps this region's cached record of a cross-region replica's source up to date, for the replica's agent.
 
 use quorate_control::{CatalogError, Stored, Txn};
 

@@ -1,4 +1,4 @@
-//! Opens the objects of a snapshot to the region that copies it.
+//! Grants read access to a snapshot's objects to the region that copies it.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use quorate_neighbours::Shares;
 
 use super::copies::{Copied, MoveManifest};
 
-/// The parts of a node that answer other regions.
+/// The dependencies of a node's RPC handlers for other regions.
 #[derive(Clone)]
 pub struct Reception {
     /// The catalog.

@@ -1,4 +1,4 @@
-//! The certificates that open a resource's replication: its own, and those of its replicas.
+//! The certificates that may replicate from a resource: its own, and those of its replicas.
 //!
 //! Nodes of an earlier release know only one certificate for the whole region. While there is such a node, engines show that
 //! one. Afterwards no engine has it.
@@ -17,7 +17,7 @@ use crate::clusters::records::global_endpoint_id;
 use crate::global::GlobalCluster;
 use crate::model::Instance;
 
-/// The purpose of the region's secret that is the authorities' key.
+/// The name of the region's secret that holds the key of the replication CAs.
 const SECRET: &str = "replication";
 
 /// The facts that the certificates of a resource's engines are made from.
@@ -33,13 +33,13 @@ pub struct Trust {
 }
 
 impl Trust {
-    /// Gives the region its key, if it has none.
+    /// Creates the key of the region's replication CAs, if there is none.
     pub(crate) async fn begin(catalog: &Catalog) -> Result<(), CatalogError> {
         let fresh = ReplicationAuthority::make_key().expect("the system has random numbers");
         RegionSecret::agree(catalog, SECRET, fresh).await.map(drop)
     }
 
-    /// The facts of a DB instance or an Aurora cluster.
+    /// Reads the inputs for the certificates of a DB instance or an Aurora cluster.
     pub(crate) fn of(view: &View, resource_id: &str) -> Result<Trust, CatalogError> {
         let mut name = None;
         let mut replicas = BTreeSet::new();
@@ -105,12 +105,12 @@ impl Trust {
         Ok(issued)
     }
 
-    /// Whether a certificate of [`Trust::client`] also serves for later facts of the same resource.
+    /// Whether a certificate from [`Trust::client`] is still valid under the same resource's `later` settings.
     pub(crate) fn has_same_client(&self, later: &Trust) -> bool {
         (&self.key, self.has_earlier_nodes) == (&later.key, later.has_earlier_nodes)
     }
 
-    /// The certificate with which the resource's engines follow.
+    /// The client certificate with which the resource's engines connect for replication.
     pub(crate) fn client(&self, issuer: &EngineIssuer) -> io::Result<IssuedCertificate> {
         let issued = match self.key.as_ref().filter(|_| !self.has_earlier_nodes) {
             Some(key) => ReplicationAuthority::of(key, &self.resource_id)

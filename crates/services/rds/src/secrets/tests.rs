@@ -106,7 +106,7 @@ async fn a_password_that_rds_makes_is_read_rotated_and_taken_back() {
     let previous = json!({ "SecretId": arn, "VersionStage": "AWSPREVIOUS" });
     let (_, previous) = call(&world, "GetSecretValue", previous).await;
     assert!(previous["SecretString"].as_str().unwrap().contains(&first));
-    // As Terraform's `aws_secretsmanager_secret_rotation` comes and goes.
+    // Mimic Terraform creating and destroying an `aws_secretsmanager_secret_rotation`.
     let rules = json!({ "ScheduleExpression": "rate(15 days)" });
     let order = json!({ "SecretId": arn, "RotateImmediately": false, "RotationRules": rules });
     assert_eq!(call(&world, "RotateSecret", order).await.0, 200);

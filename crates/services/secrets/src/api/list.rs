@@ -59,7 +59,7 @@ impl Request<'_> {
             });
         }
         self.sort(&mut entries)?;
-        // The front door joins the answer to the other endpoint's first page.
+        // The gateway merges this listing with the forwarded endpoint's first page.
         let (page, next) = if self.service.is_forwarded {
             (entries, None)
         } else {

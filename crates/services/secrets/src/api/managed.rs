@@ -177,7 +177,8 @@ impl Request<'_> {
         Ok(json!({ "ARN": self.arn(&id), "Name": name_of(&id) }))
     }
 
-    /// Takes the rules that come with the request, and changes the password unless it is told to wait for them.
+    /// `RotateSecret`: stores the request's rotation rules, and changes the password unless those come with `RotateImmediately`
+    /// false.
     async fn rotate(&self) -> Result<Value, Refusal> {
         let schedule = Schedule::read(self.input.rotation_rules.get())
             .map_err(|why| Refusal::Invalid(why.into()))?;

@@ -195,7 +195,7 @@ impl Request<'_> {
         Ok(self.signed(name, &secret, answer))
     }
 
-    /// Takes in whichever of description, key, tags and value the request has.
+    /// Applies the request's description, KMS key, tags and value, where present.
     fn change(&self, secret: &mut OwnSecret) -> Result<Value, Refusal> {
         secret.require_live()?;
         secret.description = self
@@ -338,7 +338,7 @@ impl Request<'_> {
     }
 }
 
-/// The secret as it is to be stored.
+/// Prepares a secret for storing: sets its change time, drops versions without a stage, and checks its size.
 fn settled(secret: &mut OwnSecret) -> Result<&OwnSecret, Refusal> {
     secret.changed_at = UnixMillis::now();
     secret

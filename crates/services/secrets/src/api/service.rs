@@ -1,4 +1,4 @@
-//! The service: from a call to its operation, and the side that answers where Secrets Manager is forwarded.
+//! Dispatches Secrets Manager calls, and decides which are served here when the service is forwarded.
 
 use std::collections::BTreeMap;
 

@@ -15,7 +15,7 @@ fn segments() -> Vec<Segment> {
     (0..6).map(|_| empty()).collect()
 }
 
-/// Lets the opening talk to these copies until nothing changes; copies that lack records pull from one another.
+/// Runs the recovery against these copies until nothing changes; copies that lack records pull from one another.
 fn talk(opening: &mut Opening, segments: &mut [Segment], copies: &[u32]) {
     for _ in 0..4 {
         for (index, copy, wanted) in opening.wanted() {
@@ -72,7 +72,7 @@ fn new_writer_keeps_what_was_acknowledged_and_cuts_at_the_last_consistency_point
     let kept = write(&mut first, &mut segments, &[0, 1, 2, 3], true);
     assert_eq!(first.vdl(), kept);
     write(&mut first, &mut segments, &[0, 1], false);
-    // 0 and 1 are gone; 2 and 3 have what was acknowledged, 4 and 5 nothing.
+    // Copies 0 and 1 are gone; 2 and 3 have what was acknowledged, 4 and 5 nothing.
     let opening = open(2, &mut segments, &[2, 3, 4, 5]);
     assert!(opening.finished().is_none(), "two copies are not filled");
     let history = opening.decided.clone().unwrap();
@@ -134,7 +134,7 @@ fn a_recovery_that_died_half_way_is_overruled() {
     let mut first = open(1, &mut segments, &all).finished().unwrap();
     write(&mut first, &mut segments, &all, true);
     let tail = write(&mut first, &mut segments, &[0], true);
-    // The second writer does not see copy 0, decides below `tail`, and has one copy alone adopt that.
+    // The second writer does not see copy 0, truncates the log below `tail`, and has one copy alone adopt that.
     let mut second = Opening::begin(VolumeEpoch(2), GroupSizes::even(100), group());
     let sealing = second.wanted();
     for (index, copy, wanted) in sealing.into_iter().filter(|(_, copy, _)| *copy > 0) {
@@ -149,7 +149,7 @@ fn a_recovery_that_died_half_way_is_overruled() {
         unreachable!()
     };
     segments[5].adopt(&adopt).unwrap();
-    // The third one sees copy 0, and not copy 5.
+    // The third writer sees copy 0, and not copy 5.
     let third = open(3, &mut segments, &[0, 1, 2, 3]);
     assert_eq!(third.decided.as_ref().unwrap().last().unwrap().at, tail);
     let adopt = Adopt {

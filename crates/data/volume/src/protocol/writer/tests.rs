@@ -72,7 +72,7 @@ fn a_doubled_group_needs_both_sets_and_settles_when_the_new_copy_is_filled() {
     let both = Membership::first().doubled(5, 6).unwrap();
     writer.change_membership(group, both);
     writer.allocate(PageId(0), true).unwrap();
-    // 0, 1, 2 and the suspect: four of the old set, three of the new one.
+    // Copies 0, 1, 2 and the one being replaced: four of the old membership set, three of the new one.
     all_reach(&mut writer, 0, 0..3, 2);
     writer.reached(group, 5, Lsn(2));
     assert_eq!(writer.vdl(), Lsn(1));

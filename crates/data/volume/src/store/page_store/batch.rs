@@ -1,4 +1,4 @@
-//! Changes of pages and rows that take effect together.
+//! An atomic batch of changes to page files and their index rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::PoisonError;
@@ -15,14 +15,14 @@ use crate::protocol::{Compressed, Lsn, PageId};
 use crate::store::error::StoreError;
 
 pub(in crate::store) struct Batch {
-    /// Rows other than versions.
+    /// The index rows other than page versions.
     pub(super) rows: OwnedWriteBatch,
     /// Versions to write, or with `None` to remove.
     pub(super) versions: BTreeMap<VersionKey, Option<Page>>,
 }
 
 impl Batch {
-    /// Adds a version. Its content has no zeros at its end.
+    /// Adds a page version. Its content must have no trailing zeros.
     pub(in crate::store) fn put(&mut self, number: u32, page: PageId, lsn: Lsn, bytes: Compressed) {
         self.versions
             .insert(version_key(number, page, lsn), Some(bytes.into()));

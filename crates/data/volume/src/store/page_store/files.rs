@@ -5,7 +5,7 @@
 //! entry  the key of its row 21 · stored bytes 4 · the compressed page; from version 3 on it is sealed, with that key as the context
 //! ```
 //!
-//! Rows hold the checksums. Each start begins a new file, so nothing is appended behind a torn end.
+//! The index rows hold the pages' checksums. Each start begins a new file, so nothing is appended behind a torn end.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -26,7 +26,7 @@ const HEADER: &[u8; 12] = b"QvolPage\x03\0\0\0";
 const ENTRY_HEADER_BYTES: usize = size_of::<VersionKey>() + size_of::<u32>();
 const SUFFIX: &str = ".pages";
 
-/// A page on its way into a file. A page that moves keeps its checksum, so damage moves with it.
+/// A page to be appended to a page file. A relocated page keeps its checksum, so corruption stays detectable.
 pub(super) struct Page {
     pub(super) bytes: Bytes,
     pub(super) plain_bytes: usize,
@@ -64,7 +64,7 @@ impl From<Compressed> for Page {
     }
 }
 
-/// The entries of a file that rows point to, with their headers.
+/// The size of a page file's live entries, those that the index points to, including their headers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Live {
     pub(super) stored_bytes: u64,
@@ -206,7 +206,8 @@ impl PageFiles {
         self.newest.as_ref().map(|(number, _)| *number)
     }
 
-    /// Finds an unencrypted file of an older version, among either the stuck files or the others.
+    /// Finds an unencrypted page file of an older release. `is_stuck` selects either the files that corruption keeps from being
+    /// emptied, or the others.
     pub(super) fn unencrypted(&mut self, is_stuck: bool) -> io::Result<Option<u32>> {
         let newest = self.newest();
         for (number, usage) in &mut self.usage {

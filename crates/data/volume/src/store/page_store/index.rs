@@ -55,7 +55,7 @@ impl SupersededKey {
 pub(in crate::store) struct Removed {
     pub(in crate::store) rows: usize,
     pub(in crate::store) bytes: u64,
-    /// Where to go on; none at the end.
+    /// The key at which the scan resumes; none at the end.
     pub(in crate::store) next: Option<SupersededKey>,
 }
 
@@ -66,7 +66,8 @@ pub(in crate::store) struct PageStore {
     files: Mutex<PageFiles>,
     /// Held for writing while a batch enters the database row by row.
     pub(super) applying: RwLock<()>,
-    /// The last version that is known to be in format 2; none once all are. Held while space is reclaimed.
+    /// The migration's cursor: the last page version known to be in storage format 2; none once all are. Held while space is
+    /// reclaimed.
     pub(super) migrated_to: Mutex<Option<VersionKey>>,
 }
 
@@ -300,7 +301,7 @@ impl PageStore {
         Ok(false)
     }
 
-    /// Where a segment's pages lie; none when the row is damaged.
+    /// A segment's stack of copy-on-write layers; none if its index row is corrupt.
     pub(in crate::store) fn layers_of(&self, number: u32) -> Result<Option<Layers>, StoreError> {
         let key = numbered_key(LAYERS, number);
         let Some(value) = self.rows.get(&key)? else {
@@ -325,7 +326,7 @@ impl PageStore {
         }
     }
 
-    /// All layers, also those that nobody needs.
+    /// The numbers of all copy-on-write layers, including unused ones.
     pub(in crate::store) fn layers(&self) -> Result<Vec<u32>, StoreError> {
         let keys = self.rows.prefix([LAYER]).map(|row| row.key());
         Ok(keys
@@ -333,7 +334,7 @@ impl PageStore {
             .collect::<Result<_, fjall::Error>>()?)
     }
 
-    /// Whether a number is a layer's.
+    /// Whether a number is registered as a copy-on-write layer.
     pub(in crate::store) fn is_layer(&self, number: u32) -> Result<bool, StoreError> {
         Ok(self.rows.contains_key(numbered_key(LAYER, number))?)
     }
@@ -346,8 +347,8 @@ impl PageStore {
         batch.rows.remove(&self.rows, numbered_key(LAYERS, number));
     }
 
-    /// Removes what is stored of a segment, and the pages under its own number unless that became a layer. Pages in layers stay,
-    /// and so does the number's row there.
+    /// Removes a segment's metadata, and the pages stored under its number, unless they became a copy-on-write layer. Layers
+    /// stay.
     pub(in crate::store) fn remove_segment(&self, number: u32) -> Result<(), StoreError> {
         if !self.is_layer(number)? {
             self.remove_pages(number)?;
@@ -395,13 +396,13 @@ impl PageStore {
         std::fs::write(path, bytes).unwrap();
     }
 
-    /// Flips a bit of what is stored of a segment.
+    /// Flips a bit in a segment's stored metadata.
     #[cfg(test)]
     pub(in crate::store) fn damage_meta(&self, number: u32) {
         self.damage_row(&numbered_key(META, number));
     }
 
-    /// Flips a bit of what is stored of where a segment's pages lie.
+    /// Flips a bit in a segment's stored list of layers.
     #[cfg(test)]
     pub(in crate::store) fn damage_layers(&self, number: u32) {
         self.damage_row(&numbered_key(LAYERS, number));

@@ -1,4 +1,4 @@
-//! Giving space back: live pages move out of sparse files, and out of the rows of format 1.
+//! Space reclamation: moves live pages out of mostly dead files, and out of the index rows in which format 1 stored them.
 //!
 //! Each step is one batch, and a page is readable before and after it. So a crash may come at any point.
 
@@ -15,9 +15,9 @@ use crate::store::error::StoreError;
 
 /// The most that all files may take, in hundredths of their live pages before compression.
 const SPACE_PERCENT_MAX: u64 = 115;
-/// A file with less live content is rewritten in any case: that frees more than it writes.
+/// A page file with a lower percentage of live data is always rewritten: that frees more than it writes.
 const SPARSE_PERCENT: u64 = 40;
-/// A file with more live content is never rewritten.
+/// A page file with a higher percentage of live data is never rewritten.
 const DENSE_PERCENT: u64 = 90;
 /// Versions that one batch moves.
 const MOVED_ROWS_MAX: usize = 256;
@@ -118,7 +118,8 @@ impl PageStore {
         Ok(())
     }
 
-    /// Moves the pages of some rows after this one into files. Returns the last of these rows; none at the end.
+    /// Moves a batch of format 1's inline pages, after the key `after`, into page files. Returns the last key processed; none at
+    /// the end.
     fn migrate(&self, after: VersionKey) -> Result<Option<VersionKey>, StoreError> {
         let mut files = self.files();
         let mut batch = self.batch();
@@ -157,7 +158,7 @@ impl PageStore {
     }
 }
 
-/// The file to empty next, if one is due.
+/// The page file to compact next, if one is due.
 fn sparsest(files: &PageFiles) -> Option<u32> {
     let closed = || {
         files

@@ -10,10 +10,10 @@
 //! 06                                               no row holds a page's bytes itself any more
 //! ```
 //!
-//! Under 01 and 02 a number is a segment's own or a layer's. A value starts with a format byte and the xxh3 of key and content. A
-//! version in format 1 holds the page, and one in format 2 its [`Address`]. Format 3 is the address of an encrypted page. A
-//! page's zeros at the end are left out; a page without a row is all zeros. All is in one keyspace, since the database flushes
-//! each keyspace by itself.
+//! In keys with the prefix 01 or 02, the number identifies a segment or a layer. A value starts with a format byte and the xxh3
+//! of key and content. A version in format 1 holds the page, and one in format 2 its [`Address`]. Format 3 is the address of an
+//! encrypted page. A page's zeros at the end are left out; a page without a row is all zeros. All is in one keyspace, since the
+//! database flushes each keyspace by itself.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -49,7 +49,7 @@ pub(super) struct Address {
     pub(super) is_encrypted: bool,
 }
 
-/// The content of a version's row.
+/// The content of a page version's index row.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Stored {
     Inline(Bytes),
@@ -116,7 +116,7 @@ pub(super) fn read_version(row: fjall::Guard) -> Result<Version, StoreError> {
     )
 }
 
-/// The number that follows a key's kind.
+/// The number that follows an index key's type byte, such as a segment's or a layer's.
 pub(super) fn number_of(key: &[u8]) -> u32 {
     let bytes = key[1..].first_chunk();
     u32::from_be_bytes(*bytes.expect("keys of one kind have one length"))

@@ -1,4 +1,4 @@
-//! Filling a segment from another one's pages, scrubbing, mending.
+//! Tests of rebuilding a segment from another's pages, and of scrubbing and page repair.
 
 use bytes::Bytes;
 

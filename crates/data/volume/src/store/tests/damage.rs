@@ -198,7 +198,7 @@ fn what_is_told_ends_with_a_state() {
     fs::write(&file, bytes).unwrap();
     let found = fixture.reopen();
     assert_eq!(found[0].damage.unwrap().sound_to, Lsn(0));
-    // A peer gives the lost records; the state says that they are there.
+    // Append the lost records, as from a peer, and then a state entry, which clears the reported damage.
     fixture.append(vec![
         record(0, 1, 0, image("r0-1")),
         record(0, 2, 1, image("r0-2")),

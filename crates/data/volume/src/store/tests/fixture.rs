@@ -1,4 +1,4 @@
-//! A store in a folder of its own, and short ways to say what goes into it.
+//! A store in a temporary folder, and helpers that build its entries.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

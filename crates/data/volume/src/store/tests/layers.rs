@@ -1,4 +1,4 @@
-//! Segments that share pages: forks, what each writes afterwards, what is left when one goes.
+//! Tests of copy-on-write clones of segments: later writes, and the deletion of either side.
 
 use super::super::layers::LISTED_ROWS_MAX;
 use super::super::{Entry, StoreError};

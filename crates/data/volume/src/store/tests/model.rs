@@ -25,7 +25,7 @@ enum Step {
         copy: u32,
         bytes: Vec<u8>,
     },
-    /// Voids what lies above a share of what is not coalesced, and begins an epoch.
+    /// Truncates a fraction of the uncoalesced records, and begins an epoch.
     Discard {
         copy: u32,
         share: u64,
@@ -54,7 +54,7 @@ enum Step {
         from: u32,
         by: u32,
     },
-    /// Takes pages out of a layer that nobody else has.
+    /// Merges pages from a copy-on-write layer that is no longer shared.
     Fold {
         copy: u32,
     },
@@ -111,7 +111,7 @@ impl Model {
         self.records.keys().next_back().copied().unwrap_or(0)
     }
 
-    /// An LSN from `from` to the last one.
+    /// The LSN that lies `share` quarters of the way from `from` to the last one.
     fn share(&self, from: u64, share: u64) -> u64 {
         from + (self.last().max(from) - from) * share / 4
     }

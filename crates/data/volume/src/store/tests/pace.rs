@@ -1,4 +1,4 @@
-//! When background work rests.
+//! Tests of the throttling of background work.
 
 use super::super::Options;
 use super::fixture::*;

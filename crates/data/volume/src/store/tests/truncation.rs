@@ -4,7 +4,7 @@ use super::super::{Entry, Following};
 use super::fixture::*;
 use crate::protocol::Lsn;
 
-/// Segments 1 and 2 say something once; segment 0 goes on and on, coalescing all but its last record.
+/// Segments 1 and 2 append once; segment 0 keeps appending, coalescing all but its last record.
 fn idle_and_busy(fixture: &Fixture, rounds: std::ops::Range<u64>) {
     for lsn in rounds {
         fixture.append(vec![record(0, lsn, lsn % 7, bytes_at(0, "busy"))]);
@@ -41,7 +41,7 @@ fn idle_segments_do_not_hold_the_log() {
     begin(&fixture);
     for rounds in [1..100, 100..200] {
         idle_and_busy(&fixture, rounds);
-        // The bound, a file that was begun, and what was carried last.
+        // Allow for the retention limit, a partly filled file, and the live frames that were rewritten last.
         let bytes = fixture.store().log_bytes();
         assert!(bytes < 1_500 + 2 * 500 + 1_000, "{bytes}");
         check_idle(&fixture);

@@ -1,4 +1,4 @@
-//! Appending, waiting, finding it again, and failing disks.
+//! Tests of appends, syncs, recovery after reopening, and disk failures.
 
 use super::super::{Entry, Following, StoreError};
 use super::fixture::*;

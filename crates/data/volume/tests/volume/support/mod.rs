@@ -249,8 +249,8 @@ impl Region {
         opened.unwrap()
     }
 
-    /// A volume that begins as the other one is seen by a view, and shares its pages. Every node that runs makes its segments,
-    /// those that were made before (`made`) serve; with `or_empty` they may begin with nothing.
+    /// Clones a volume copy-on-write, as of a view. Every running node creates its segments, and those created before (`made`)
+    /// serve. With `or_empty` they may start empty.
     pub(crate) async fn fork(
         &self,
         (view, id_of_view): (&VolumeView, u64),
@@ -298,7 +298,7 @@ impl Region {
         layout
     }
 
-    /// The segments of a zone's node that are another one's pages and nothing else: how many bytes of pages they have.
+    /// The bytes of pages that a volume's segments take on a zone's node, excluding pages shared with a clone's source.
     pub(crate) fn page_bytes(&self, zone: char, layout: &Layout) -> u64 {
         let node = &self.nodes[&self.id(zone)];
         let host = node.running.as_ref().unwrap().host.as_ref().unwrap();
@@ -331,7 +331,7 @@ impl Region {
         RedoSource::new(caller, layout, self.id('b'), id)
     }
 
-    /// A view of what segments have, whoever told them that it is complete.
+    /// A view built from the records of the surviving segments, without a writer.
     pub(crate) async fn surviving(&self, id: u64) -> Result<VolumeView, PagesError> {
         let caller = self.caller.clone();
         let layout = self.layout.clone();
@@ -352,7 +352,7 @@ impl Region {
             .collect()
     }
 
-    /// Waits until every segment of the zone's node is like that.
+    /// Waits until every segment of the zone's node satisfies the predicate.
     pub(crate) async fn wait_for(&self, is: impl Fn(&SegmentStatus) -> bool, zone: char) {
         let all = async {
             while !self.statuses(zone).iter().all(&is) {
@@ -438,7 +438,7 @@ impl Region {
         host.lost(&self.layout.volume)
     }
 
-    /// Whether some node would remove a segment that such a layout has no place for.
+    /// Whether some node would remove a segment that this layout does not list.
     pub(crate) fn removes_some(&self, layout: &Layout) -> bool {
         let running = self.nodes.values().filter_map(|node| node.running.as_ref());
         let mut hosts = running.filter_map(|running| running.host.as_ref());
@@ -469,7 +469,7 @@ impl Region {
         self.arrange().await;
     }
 
-    /// Puts a new copy beside one of group 0, on the same node.
+    /// Starts replacing a copy of group 0 with a new copy on the same node.
     pub(crate) async fn replace(&mut self, suspect: u32, new: u32) {
         let group = self.layout.groups.get_mut(&GroupIndex(0)).unwrap();
         group.membership = group.membership.doubled(suspect, new).unwrap();

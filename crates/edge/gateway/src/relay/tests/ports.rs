@@ -13,7 +13,7 @@ async fn a_busy_port_is_answered_with_one_of_the_range() {
     assert_ne!(second, first);
     drop(busy);
     assert_eq!(world.reserve(wanted), Some(wanted));
-    // Eight are left of the range.
+    // Eight ports of the range are still free.
     for _ in 0..8 {
         assert!(world.reserve(0).is_some());
     }

@@ -1,4 +1,4 @@
-//! Promises and leases, in tables and over all clocks within the assumption.
+//! Tests of leader leases and followers' promises not to vote, including all tolerated clock drifts.
 
 use super::*;
 use proptest::prelude::*;
@@ -91,7 +91,8 @@ fn another_leader_ends_the_lease_and_its_permits() {
 }
 
 proptest! {
-    /// Two clocks that start anywhere and run at 0.91 to 1.09 of real time: when a promise is over, so is the lease.
+    /// Two clocks that start anywhere and run at 0.91 to 1.09 of real time: the leader's lease must expire before the follower's
+    /// promise not to vote.
     #[test]
     fn a_lease_ends_before_the_promise_it_stands_on(
         asked in 0_u64..1_000_000, travel in 0_u64..10_000, later in 0_u64..1_000_000,

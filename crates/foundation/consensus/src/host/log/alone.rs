@@ -15,8 +15,8 @@ use crate::host::types::{Entry, GroupId, LeaderId, LogId, Vote};
 use crate::offline::{membership_of, unavailable};
 use crate::types::Voter;
 
-/// Appends a membership of `own` alone to each group of the host in `folder`. At its next start the host commits all that its log
-/// has. The caller shuts the other voters out for good. Blocks.
+/// Appends a membership with `own` as the only voter to each group of the host in `folder`. At its next start the host commits
+/// all that its log has. The caller must fence the other voters permanently. Blocks.
 ///
 /// # Errors
 /// When the log cannot be read or written, or its host runs.

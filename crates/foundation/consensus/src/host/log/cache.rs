@@ -2,7 +2,7 @@
 //!
 //! Invariants
 //! - The entries are consecutive and the last one is the log's last.
-//! - An entry that is not durable stays.
+//! - An entry is never evicted before it is durable.
 
 use std::collections::VecDeque;
 
@@ -11,7 +11,7 @@ use openraft::{EntryPayload, RaftLogId};
 use crate::host::config::{CACHED_BYTES_MAX, CACHED_ENTRIES_MAX};
 use crate::host::types::Entry;
 
-/// Newest entries, each with the number of the write that stores it.
+/// A cache of the newest log entries, each with the sequence number of the append that persists it.
 #[derive(Default)]
 pub(crate) struct Cache {
     entries: VecDeque<(u64, Entry)>,
@@ -33,7 +33,7 @@ pub(crate) fn entries_size(entries: &[Entry]) -> usize {
 }
 
 impl Cache {
-    /// The index of the oldest entry here.
+    /// The index of the oldest cached entry.
     pub(crate) fn first(&self) -> Option<u64> {
         self.entries.front().map(|(_, e)| e.get_log_id().index)
     }
@@ -43,7 +43,7 @@ impl Cache {
         self.entries.push_back((write, entry));
     }
 
-    /// The entries from `start` to before `end` that are here.
+    /// The cached entries with indexes in `start..end`.
     pub(crate) fn range(&self, start: u64, end: u64) -> impl Iterator<Item = &Entry> {
         let first = self.first().unwrap_or(0);
         let skip = usize::try_from(start.saturating_sub(first)).unwrap_or(usize::MAX);
@@ -69,7 +69,7 @@ impl Cache {
         }
     }
 
-    /// Evicts entries of writes up to `durable`, as long as there are more than the bounds.
+    /// Evicts entries while the cache exceeds its limits, but only those of appends numbered up to `durable`.
     pub(crate) fn trim(&mut self, durable: u64) {
         while self.entries.len() > CACHED_ENTRIES_MAX || self.bytes > CACHED_BYTES_MAX {
             if self
@@ -83,7 +83,7 @@ impl Cache {
         }
     }
 
-    /// Evicts all entries of writes up to `durable`.
+    /// Evicts all entries that are already synced: those of appends numbered up to `durable`.
     pub(crate) fn clear(&mut self, durable: u64) {
         while self
             .entries

@@ -15,7 +15,7 @@ use crate::host::types::GroupId;
 /// Memory that entries take before fjall writes them out as a table.
 const MEMTABLE_BYTES: u64 = 32 << 20;
 
-/// A part of the log.
+/// A keyspace of the shared Raft log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Space {
     /// Entries, under the group's number and the index.

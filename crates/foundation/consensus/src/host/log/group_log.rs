@@ -19,7 +19,7 @@ use crate::host::guard::Guard;
 use crate::host::types::{Entry, GroupId, LogId, SnapshotMeta, StorageError, Vote};
 use crate::types::VoterId;
 
-/// A group's entries, vote and promises. Cheap to clone.
+/// One Raft group's log entries, vote and lease state. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct GroupLog {
     group: GroupId,
@@ -143,7 +143,7 @@ impl GroupLog {
         self.state().is_busy
     }
 
-    /// Whether enough followers have answered for this entry.
+    /// Whether enough followers have acknowledged this entry to commit it.
     pub(crate) fn is_committed(&self, entry: LogId) -> bool {
         self.state().committed >= Some(entry)
     }
@@ -194,7 +194,7 @@ impl GroupLog {
         }
     }
 
-    /// The last entry that the log does not hold any more.
+    /// The id of the last purged entry.
     pub(crate) fn purged(&self) -> Option<LogId> {
         self.state().purged
     }
@@ -209,7 +209,7 @@ impl GroupLog {
         self.flushed.borrow().clone()
     }
 
-    /// Notes that the machine's state up to here is durable: the log below may go.
+    /// Records that the state machine is durable up to this position, so that the log below it may be purged.
     pub(crate) fn note_flushed(&self, meta: &SnapshotMeta) -> io::Result<()> {
         // Compare under the lock: a flush may finish after a newer snapshot was installed, and must not lower the position.
         let _one = self.state();

@@ -1,11 +1,10 @@
 //! The log that all groups of a host share.
 //!
-//! Owns one fjall database with two keyspaces: `entries`, under the group's number and the entry's index (8 bytes
-//! big-endian each), and `meta`, under the group's number and a kind byte: the vote, the id up to which entries were
-//! purged, and the mark that the machine was last flushed at. Each value starts with a format byte.
+//! Owns one fjall database with two keyspaces: `entries`, under the group's number and the entry's index (8 bytes big-endian
+//! each), and `meta`, under the group's number and a kind byte: the vote, the id up to which entries were purged, and the
+//! position of the state machine's last flush. Each value starts with a format byte.
 //!
-//! Everything is written by one thread, which takes all that waits, writes it as one batch, syncs once, and only then
-//! answers:
+//! One thread does group commit. It writes everything queued as one batch, syncs once, and only then acknowledges:
 //!
 //! ```text
 //!  group 1 ─ append ─┐                          ┌─ answers group 1

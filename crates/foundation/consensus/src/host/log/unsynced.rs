@@ -9,7 +9,7 @@
 
 use std::collections::VecDeque;
 
-/// The index of each entry, ascending, and the number of its append.
+/// The leader's log entries that await their local fsync: each one's index, ascending, and its append's sequence number.
 #[derive(Default)]
 pub(super) struct Unsynced(VecDeque<(u64, u64)>);
 

@@ -21,7 +21,7 @@ use crate::host::types::{Entry, GroupId, Types};
 /// Changes that go into one batch at most.
 const BATCH_CHANGES_MAX: usize = 4_096;
 
-/// One thing to be written. The group's number and the position in the queue make its order.
+/// One queued write to the shared log. Each group's writes reach the disk in queue order.
 pub(crate) enum Write {
     /// Entries, and the callback to notify. A leader waits in [`SharedLog::synced`] instead.
     Append(u64, Vec<Entry>, Option<LogFlushed<Types>>),
@@ -166,7 +166,7 @@ impl SharedLog {
         }
     }
 
-    /// Writes what waits and ends the writer. Blocks.
+    /// Writes everything queued, and stops the log's writer thread. Blocks.
     pub(crate) fn stop(&self) {
         let _ = self.queue.send(Message::Stop);
         let thread = self.thread.lock().expect("no holder panics").take();
@@ -210,8 +210,8 @@ impl Writer {
         }
     }
 
-    /// As `run`, with a sync that takes the time that the disk says: what is written is there to read before, and may
-    /// be lost until after.
+    /// The log writer's loop for a simulated disk. Writes are readable at once, but may be lost until the simulated sync has
+    /// finished.
     async fn run_simulated(
         self,
         disk: Arc<dyn LogDisk>,
@@ -283,8 +283,8 @@ impl Writer {
         false
     }
 
-    /// Removes all of a group that is in the database. Its earlier changes may be in this very batch: their keys are
-    /// in no keyspace yet, so a group is forgotten after a barrier.
+    /// Adds deletions of all of a group's stored rows to the batch. It cannot see rows written in the same batch, so callers must
+    /// issue a barrier first.
     fn forget(&self, group: GroupId, batch: &mut Batch) {
         for space in [Space::Entries, Space::Meta] {
             match self.disk.keys_of(group, space) {

@@ -54,7 +54,8 @@ struct Archiver<'a> {
     read: Lsn,
     /// All writes acknowledged before the timestamp are at or below the LSN.
     bound: Option<(Lsn, UnixMillis)>,
-    /// Pairs like `bound`, up to whose LSN the log has been read.
+    /// Pairs of an LSN that has been read, and the time before which it covers all acknowledged writes. They advance the
+    /// restorable time once archived.
     claims: VecDeque<(Lsn, UnixMillis)>,
     /// Every write acknowledged before this time is archived.
     until: UnixMillis,

@@ -2,7 +2,8 @@
 //!
 //! Invariants
 //! - A run of the agent claims an attempt in the catalog before it stores anything; no other run continues that attempt.
-//! - A file of log counts once the catalog says so, after it was stored; the next one follows it without a gap.
+//! - An archived log file becomes part of the backup only when the catalog records it, after its upload. The next file follows it
+//!   without a gap.
 //! - Segments retain a bounded amount of log for the archive: an archiver that lags too far releases its hold, and records the
 //!   gap.
 

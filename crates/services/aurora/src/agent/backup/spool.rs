@@ -37,7 +37,7 @@ struct Open {
     since: Instant,
 }
 
-/// The files, in the order of the log.
+/// The local queue of log files that await upload to the archive, in log order.
 pub(super) struct Spool {
     place: PathBuf,
     /// The next file's header.
@@ -63,7 +63,7 @@ impl Spool {
         }
     }
 
-    /// Sets the format of the files to come.
+    /// Sets whether future log files are compressed.
     pub(super) fn set_compresses(&mut self, compresses: bool) {
         self.header.compresses = compresses;
     }

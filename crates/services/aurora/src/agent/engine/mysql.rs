@@ -298,7 +298,7 @@ impl Member {
         }))
     }
 
-    /// A server of a later version, on a copy that clients cannot reach.
+    /// Configures a server of the upgrade's target version, on a copy of the data that clients cannot reach.
     fn later_mysql(
         &self,
         assignment: &Assignment,

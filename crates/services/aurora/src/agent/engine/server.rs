@@ -94,7 +94,7 @@ pub(in crate::agent) trait ClusterEngine: Sync {
     /// Makes an empty database over the mount.
     async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
 
-    /// Makes a database of the files of a snapshot that was stored unprepared.
+    /// Turns the raw files of a snapshot, stored without the backup's prepare step, into a usable database.
     async fn prepare_snapshot(
         &self,
         member: &Member,
@@ -207,11 +207,11 @@ pub(in crate::agent) struct Launch {
 /// The role of an engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::agent) enum Part {
-    /// It takes writes.
+    /// The engine is the writer, and accepts writes.
     Writes,
-    /// It replicates another cluster's writer, if one is known, into its own volume, and rejects client writes.
+    /// The engine replicates another cluster's writer, if one is known, into its own volume, and rejects client writes.
     Replicates(Option<SocketAddr>),
-    /// It reads, and follows the writer where one is known.
+    /// The engine is a reader. It replicates from the writer, if that one's address is known.
     Reads(Option<SocketAddr>),
 }
 

@@ -30,7 +30,7 @@ const OTHERS_WITHIN: Duration = Duration::from_secs(5);
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
 impl Filling<'_> {
-    /// Whether the attempt forks the source, or copies it.
+    /// Whether this attempt may make a copy-on-write clone, instead of a full copy.
     pub(super) fn may_fork(
         &self,
         source: &VolumeId,
@@ -81,7 +81,8 @@ impl Filling<'_> {
         self.wait_forked().await
     }
 
-    /// Places the segments beside the source's. The clone's first writer gets a higher epoch than all of the source's writers.
+    /// Places the clone's segments on the same nodes as the source's. The clone's first writer gets a higher epoch than all of
+    /// the source's writers.
     async fn place_forks(
         &self,
         source: &VolumeId,

@@ -18,7 +18,7 @@ use crate::agent::transfer::patience::patiently;
 use crate::agent::transfer::progress::Subject;
 use crate::agent::transfer::rebuild::{Rebuild, blocking};
 
-/// Page runs between two progress reports.
+/// The number of page batches copied between two progress reports.
 const NOTE_EVERY: u32 = 32;
 
 /// A restore in progress.

@@ -1,7 +1,7 @@
 //! Copies volumes: into the archive for snapshots, from there or from another volume for restores, and their logs all the time.
 //!
 //! Invariants
-//! - A run of the agent claims an attempt in the catalog before it touches anything; no other run continues that attempt.
+//! - An agent process claims a copy attempt in the catalog before it touches anything; no other process continues that attempt.
 //! - A copy takes effect with one final transaction, which a superseded attempt cannot commit.
 
 mod apply;

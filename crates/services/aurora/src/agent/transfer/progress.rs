@@ -19,7 +19,8 @@ pub(super) enum Subject {
 }
 
 impl AuroraHost {
-    /// Applies `change` to the subject's attempt. Returns the resulting attempt, if this node still owns it.
+    /// Applies `change` to the current attempt at a snapshot or restore. Returns the resulting attempt, if this node still owns
+    /// it.
     pub(super) async fn change_attempt(
         &self,
         subject: &Subject,
@@ -54,7 +55,7 @@ impl AuroraHost {
         .await
     }
 
-    /// The snapshot, unless another one has its identifier.
+    /// Reads the snapshot's record. None if its identifier now belongs to another snapshot.
     pub(super) async fn read_snapshot(
         &self,
         id: &str,
@@ -92,7 +93,7 @@ impl AuroraHost {
         }
     }
 
-    /// Notes that the run has failed.
+    /// Records in the catalog that this attempt at a snapshot or restore has failed.
     pub(super) async fn note_failure(
         &self,
         subject: &Subject,

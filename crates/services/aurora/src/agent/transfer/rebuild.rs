@@ -1,4 +1,4 @@
-//! Rebuilds a volume's pages from the archive: a snapshot, then the log after it. Restores and trials share this.
+//! Rebuilds a volume's pages from the archive: a snapshot, then the log after it. Restores and trial restores share this.
 
 use std::future::Future;
 use std::path::Path;

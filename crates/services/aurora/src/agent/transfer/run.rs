@@ -1,4 +1,4 @@
-//! The loop: a task for each attempt that is this node's.
+//! The loop that runs a task for each snapshot or restore attempt that is assigned to this node.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::agent::transfer::progress::Subject;
 /// The longest interval between polls of the catalog.
 const POLL_EVERY: Duration = Duration::from_secs(1);
 
-/// The inputs of an attempt.
+/// The inputs of an attempt at a snapshot or a restore.
 #[derive(Debug, Clone)]
 enum Work {
     Snapshot(Box<Stored<ClusterSnapshot>>),
@@ -66,7 +66,7 @@ fn clear(host: &AuroraHost) {
     }
 }
 
-/// The attempts that are this node's.
+/// The snapshot and restore attempts that the catalog assigns to this node.
 fn wanted(host: &AuroraHost) -> Result<BTreeMap<(Subject, u32), Work>, CatalogError> {
     let view = host.base.catalog.view();
     let own = |attempt: Option<&Attempt>| {
@@ -99,7 +99,7 @@ async fn attempt(host: Arc<AuroraHost>, subject: Subject, number: u32, work: Wor
         number,
         run: host.run,
     };
-    // A user's snapshot or restore is of the time at which it was requested, so it does not queue.
+    // Only automated snapshots wait in the heavy-work queue. A user's snapshot or restore must reflect the time of its request.
     let is_routine = matches!(&work, Work::Snapshot(snapshot) if snapshot.record.automated);
     let turn = is_routine.then(|| host.base.turns.join(quorate_control::Work::Snapshot));
     if let Some(turn) = &turn {
@@ -132,7 +132,7 @@ async fn attempt(host: Arc<AuroraHost>, subject: Subject, number: u32, work: Wor
 }
 
 impl AuroraHost {
-    /// Claims the attempt. None if it has ended, or another run claimed it.
+    /// Claims a snapshot or restore attempt in the catalog. None if it has ended, or another agent process claimed it.
     async fn take_on(
         &self,
         subject: &Subject,

@@ -69,7 +69,7 @@ impl AuroraHost {
         Err(TransferError::Late("the volume's layout kept changing"))
     }
 
-    /// The volume's protection groups by the catalog's leader: no writer has used a further one.
+    /// The number of the volume's protection groups, read from the catalog's leader. No writer can have used more.
     async fn count_groups(&self, volume: &VolumeId) -> Result<usize, TransferError> {
         let stored = self.base.catalog.read::<model::Volume>(&volume.0).await?;
         let stored = stored.ok_or(TransferError::Late("the volume is not placed"))?;

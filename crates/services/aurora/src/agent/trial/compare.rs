@@ -1,4 +1,4 @@
-//! One trial: takes checksums of the volume, waits for the log, rebuilds the pages, and compares.
+//! One trial restore: takes checksums of the volume, waits for the log, rebuilds the pages, and compares.
 
 use std::future::ready;
 use std::sync::Arc;
@@ -41,7 +41,7 @@ struct Sample {
     volume_pages: u64,
 }
 
-/// Runs a trial.
+/// Runs a trial restore of a cluster's backup.
 pub(super) async fn try_backup(host: Arc<AuroraHost>, assignment: Assignment) -> TrialOutcome {
     match compare(&host, &assignment).await {
         Ok(outcome) => outcome,
@@ -136,7 +136,7 @@ fn next_sums(mut source: PageSource) -> Result<(PageSource, Option<Sums>), Trans
     Ok((source, sums))
 }
 
-/// Waits until the log from `base` up to `to` is archived, and returns its runs.
+/// Waits until the log from `base` up to `to` is archived, and returns its sequences of log files.
 async fn wait_for_log(
     host: &AuroraHost,
     volume: &VolumeId,

@@ -1,4 +1,4 @@
-//! The loop: this node's trials, one at a time, so that their temporary files have one bound.
+//! Runs this node's trial restores one at a time, to bound the space of their temporary files.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::decide::trial::{TrialOutcome, apply_outcome};
 /// The polling interval for the catalog.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
-/// Runs this node's trials, for ever. A trial that the controller has ended is stopped.
+/// Runs this node's trial restores, for ever. A trial that the controller has ended is stopped.
 pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
     loop {
         let Some(assignment) = assignments(&host).into_iter().min_by_key(|a| a.trial.began) else {
@@ -70,7 +70,7 @@ async fn try_and_record(host: Arc<AuroraHost>, assignment: Assignment) {
     }
 }
 
-/// Records a result with its event, unless the trial or its cluster is gone.
+/// Records a trial restore's result with its event, unless the trial or its cluster is gone.
 async fn record(
     host: &AuroraHost,
     assignment: &Assignment,

@@ -15,7 +15,7 @@ use quorate_volume::protocol::{Change, PageId, Record};
 use crate::agent::transfer::{PageTarget, TransferError};
 use crate::agent::trial::share::{Share, checksum};
 
-/// Pages of a range. All calls block.
+/// Temporary storage for the range of pages that a trial restore rebuilds. All calls block.
 pub(super) struct Scratch {
     file: ScratchPages,
     page_bytes: usize,

@@ -1,4 +1,4 @@
-//! The range of pages that one trial compares, with their checksums.
+//! The range of pages that one trial restore compares, with their checksums.
 //!
 //! Invariant: every page of the range that has no checksum is all zeros.
 
@@ -38,7 +38,7 @@ pub(super) fn decide_first_page(
 }
 
 impl Share {
-    /// An empty share that reaches from this page to the end of the volume.
+    /// An empty set of checksums, for the range from this page to the end of the volume.
     pub(super) fn starting_at(first: PageId) -> Share {
         Share {
             range: first..END,
@@ -75,7 +75,7 @@ impl Share {
         }
     }
 
-    /// The pages that differ between two shares of the same range, ascending.
+    /// The pages whose checksums differ between two sets for the same range, ascending.
     pub(super) fn differences(&self, other: &Share) -> Vec<PageId> {
         assert_eq!(self.range, other.range, "shares of one range are compared");
         let changed = self.sums.iter();

@@ -1,4 +1,4 @@
-//! Logs are archived by one node, bases taken, old ones removed.
+//! Tests of automated backups: one node archives the log, base snapshots are taken, and expired ones are removed.
 
 use quorate_base::UnixMillis;
 use quorate_control::{Stored, Txn};
@@ -38,7 +38,7 @@ impl Region {
         self.backup().await.record.archiver.unwrap()
     }
 
-    /// A region whose cluster is backed up, and whose archiver has begun a chain.
+    /// A region whose cluster is backed up, and whose archiver has begun to archive its log.
     async fn backed_up() -> Region {
         let mut region = Region::running(1).await;
         region.backs_up = true;
@@ -49,7 +49,7 @@ impl Region {
         region
     }
 
-    /// A region in which a trial of the first base is running. The base is three days old.
+    /// A test region with a running trial restore of the first base snapshot, which is three days old.
     async fn on_trial() -> Region {
         let mut region = Region::backed_up().await;
         region.decide().await;

@@ -96,7 +96,7 @@ async fn a_new_writer_that_dies_too_is_replaced_at_yet_another_epoch() {
     let mut region = Region::running(3).await;
     region.lose("a-1", 0);
     region.decide().await;
-    // Without either of the two, three segments are left, and nobody could open the volume.
+    // Bring a-1 back before losing b-1: with both down, only three segments would be left, too few to open the volume.
     region.away.clear();
     region.lose("b-1", 0);
     region.settle().await;

@@ -33,7 +33,7 @@ const NODES: [&str; 4] = [
     "us-east-1c-1",
 ];
 
-/// The faults that the region has.
+/// A test region, with the faults that are injected into it.
 pub(super) struct Region {
     pub(super) catalog: Catalog,
     /// Nodes without a session, and since when.
@@ -60,7 +60,7 @@ pub(super) fn node(name: &str) -> NodeId {
     format!("us-east-1{name}").parse().unwrap()
 }
 
-/// A cluster as the API writes it, with members that have no place yet.
+/// A cluster as the API writes it, with members that are not yet placed on nodes.
 pub(super) fn asked(members: u16) -> Cluster {
     let mut cluster = fixture::cluster(members);
     cluster.status = ClusterStatus::Creating;
@@ -347,7 +347,7 @@ impl Region {
         done
     }
 
-    /// Has the first agent with something to do write it; whether there was one.
+    /// Lets the first agent with a pending catalog write commit it. False if there was none.
     async fn agents_act(&self) -> bool {
         let clusters: Vec<Stored<Cluster>> = self.catalog.view().list().unwrap();
         let Some(stored) = clusters.into_iter().next() else {

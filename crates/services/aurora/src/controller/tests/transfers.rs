@@ -69,7 +69,7 @@ impl Region {
     }
 }
 
-/// The write of the agent that took the attempt on and finished it.
+/// Updates a snapshot's record as an agent does when it claims and completes the snapshot.
 fn taken(snapshot: &mut ClusterSnapshot) {
     let attempt = snapshot.attempt.clone().unwrap();
     snapshot.attempt = Some(attempt.taken_on(7, fixture::NOW));

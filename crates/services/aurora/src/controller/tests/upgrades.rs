@@ -30,7 +30,7 @@ async fn stage(region: &Region) -> Option<UpgradeStage> {
     cluster.upgrades.present.map(|upgrade| upgrade.major.stage)
 }
 
-/// The write of the writer's agent once the data can be upgraded.
+/// Records that the upgrade's compatibility check has passed, as the writer's agent would.
 async fn check(region: &Region) {
     let checked = |cluster: &mut Cluster| {
         let upgrade = cluster.upgrades.present.as_mut().unwrap();
@@ -67,7 +67,7 @@ async fn the_data_is_saved_before_it_is_brought_over() {
     };
     assert!(id.contains("-to-17-5-"), "{id}");
     end_snapshot(&region, &id, SnapshotStatus::Available).await;
-    // The first base of its backups is being taken, too: it is of the version that its record has.
+    // The cluster's first automated snapshot is also in progress. It must capture the engine version in its own record.
     let bases: Vec<quorate_control::Stored<ClusterSnapshot>> =
         region.catalog.view().list().unwrap();
     for base in bases.iter().filter(|base| base.id != id) {

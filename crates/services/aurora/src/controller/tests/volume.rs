@@ -64,7 +64,7 @@ async fn a_replacement_is_finished_when_it_is_filled() {
     region.filling.clear();
     region.decide().await;
     let group = region.volume().await.record.groups[0].clone();
-    // The other segment that was there has gone the same way.
+    // The node's other segment has been replaced too.
     assert_eq!((group.sets.len(), group.epoch), (1, MembershipEpoch(5)));
     assert!(
         group

@@ -14,7 +14,7 @@ use super::region::{Region, asked, desire, node};
 
 const NODES: [&str; 4] = ["a-1", "a-2", "b-1", "c-1"];
 const MEMBERS: [&str; 3] = ["m1", "m2", "m3"];
-/// Rounds of decisions and agents after which every walk has ended.
+/// The most rounds of controller and agent steps that a random test run may need to settle.
 const ENDINGS_MAX: usize = 16;
 
 #[derive(Debug, Clone)]
@@ -46,7 +46,7 @@ fn act() -> impl Strategy<Value = Act> {
     ]
 }
 
-/// A region with what has happened in it.
+/// The state of one random test run: a region, and its history so far.
 struct Walk {
     region: Region,
     /// The member and node that mounted the volume at each epoch.

@@ -1,4 +1,4 @@
-//! The schedule of trials, and what their results do to the record.
+//! Tests of the schedule of trial restores, and of how their results change the backup's record.
 
 use quorate_rds::clusters::fixture::node;
 use quorate_rds::clusters::model::{LogChain, SnapshotImage};

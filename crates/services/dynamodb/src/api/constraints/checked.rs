@@ -25,7 +25,7 @@ pub(crate) fn required<T>(name: &str, value: Option<T>) -> Result<T, ApiError> {
     Ok(value.expect("a missing member is a violation"))
 }
 
-/// The table's name and the last part of `TABLE-ARN/KIND/LAST`.
+/// Splits an ARN of the form `TABLE-ARN/KIND/LAST` into the table's name and `LAST`.
 pub(crate) fn below_table<'t>(
     context: &Context<'_>,
     arn: &'t str,

@@ -91,7 +91,7 @@ impl<'a> Json<'a> {
     }
 }
 
-/// Parses one value and counts it against what is left.
+/// Parses one JSON value, and charges it against the body's remaining budget of values.
 #[derive(Clone, Copy)]
 struct Seed<'c>(&'c Cell<usize>);
 

@@ -72,7 +72,7 @@ impl Violations {
         }
     }
 
-    /// The collection must have a size from `min` to `max`. The newer layer reports its full path.
+    /// The collection must have a size from `min` to `max`. AWS's newer validation layer reports its full path.
     pub(crate) fn inner_size(&mut self, at: &Place<'_>, size: usize, min: usize, max: usize) {
         if let Some(constraint) = size_constraint(size, min, max) {
             let name = at.as_modelled();
@@ -121,7 +121,7 @@ impl Violations {
         }
     }
 
-    /// Adds a violation with the older layer's message; `value` is `null` or in quotes.
+    /// Adds a violation with the message of AWS's older validation layer; `value` is `null` or in quotes.
     pub(crate) fn add(&mut self, value: impl Display, at: &Place<'_>, constraint: impl Display) {
         self.push(told(value, at, constraint), None, false);
     }

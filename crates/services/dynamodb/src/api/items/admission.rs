@@ -1,7 +1,7 @@
 //! Admission control: throttles item operations by the throughput of their table and indexes, and charges their capacity units.
 //!
-//! A provisioned table keeps 300 s of units that were not used, as AWS does. A table on demand is limited where maxima are
-//! set, and nowhere else.
+//! A provisioned table keeps 300 s of unused capacity for bursts, as at AWS. An on-demand table is throttled only if it has a
+//! maximum throughput.
 
 use serde_json::{Map, Value};
 
@@ -33,7 +33,7 @@ const WRITE_WEIGHT: u64 = 3;
 #[derive(Default)]
 pub(crate) struct Admitted {
     held: Vec<(Key, u64)>,
-    /// The table or index that a read is counted for, also without a limit.
+    /// The table or index whose metrics count this read, even if it has no throughput limit.
     read_of: Option<Of>,
     contributors: Vec<Contributor>,
 }
@@ -94,7 +94,7 @@ pub(crate) async fn write(
 }
 
 impl Admitted {
-    /// Charges a read.
+    /// Charges a finished read's actual capacity units.
     pub(crate) fn settle_read(self, context: &Context<'_>, units: Units) {
         for by in self.contributors {
             context
@@ -164,7 +164,7 @@ impl Admitted {
     }
 }
 
-/// Counts the units of a write whose condition failed. They go by the size of the item that is there.
+/// Records the capacity consumed by a write whose condition failed, which depends on the stored item's size.
 pub(crate) fn count_failed_condition(context: &Context<'_>, record: &TableRecord, answer: &Answer) {
     if let Answer::NotWritten(NotWritten::ConditionFailed { old }) = answer {
         let units = Units::write(old.as_ref().map_or(1, item_bytes) as u64);
@@ -186,7 +186,7 @@ pub(crate) fn partition_key<'k>(query: &'k KeyCondition, name: &str) -> Option<&
         .map(|(_, value)| value)
 }
 
-/// Counts the items of a page.
+/// Records the metric of how many items a query or scan page returned.
 pub(crate) fn count_returned(
     context: &Context<'_>,
     route: &TableRoute,
@@ -360,12 +360,11 @@ fn refusal(billing: Billing, index: IndexNumber) -> ApiError {
     }
 }
 
-/// Whether the write may change a row of the index, as far as can be told without the item that is there.
+/// Whether the write may change a row of the index, as far as can be told without reading the stored item.
 fn may_change(record: &TableRecord, index: &GlobalIndex, op: &WriteOp) -> bool {
     let keyed = |name: &str| index.keys.iter().any(|key| key.name == name);
     match op {
-        // The item that is replaced may be in the index although this one is not, but a put into a sparse index that
-        // leaves it out is the common case.
+        // A heuristic: the replaced item may be in the sparse index although the new one is not, but usually neither is.
         WriteOp::Put { item, .. } | WriteOp::Restore { item } => {
             index.keys.iter().all(|key| item.contains_key(&key.name))
         }

@@ -10,12 +10,12 @@ use crate::api::error::ApiError;
 use crate::messages::NotWritten;
 use crate::routing::RouteError;
 
-/// The body of an answer.
+/// Serializes a response as JSON.
 pub(crate) fn body<T: Serialize>(answer: &T) -> Vec<u8> {
     serde_json::to_vec(answer).expect("answers are plain data with string keys")
 }
 
-/// An item as a JSON tree, for answers that hold it deep inside.
+/// An item as a JSON value, for nesting in a response.
 pub(crate) fn item_value(item: &Item) -> Value {
     serde_json::to_value(ItemRef(item)).expect("items are plain data with string keys")
 }

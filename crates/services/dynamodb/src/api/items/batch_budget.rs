@@ -1,11 +1,12 @@
-//! How much of a BatchGetItem one answer may hold: 16 MB, and 1 MB of each partition. The rest is to be asked for again.
+//! The size limits of a `BatchGetItem` response: 16 MB in all, and 1 MB per partition. The remaining keys are returned as
+//! unprocessed.
 
 use std::collections::HashMap;
 
 use crate::model::{Billing, IndexNumber, PartitionNumber};
 use crate::routing::{Position, TableRoute};
 
-/// Bytes of the items of one answer.
+/// The most bytes of items in one response.
 const ANSWER_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// The most bytes of one partition's items in a response.
 const PARTITION_BYTES_MAX: u64 = 1024 * 1024;
@@ -25,8 +26,8 @@ impl ResponseBudget {
         }
     }
 
-    /// Reserves space for the item at that position. An item that does not fit ends its partition's part, or the whole answer, so
-    /// that items come in the order of their keys.
+    /// Reserves space for the item at that hash position. An item that does not fit ends its partition's part, or the whole
+    /// answer, so that items come in the order of their keys.
     pub(super) fn take(&mut self, table: &TableRoute, to: &Position, bytes: u64) -> bool {
         let partition = table.at(IndexNumber::TABLE, to.position);
         let number = partition.map_or(PartitionNumber::default(), |p| p.number);
@@ -45,8 +46,8 @@ impl ResponseBudget {
     }
 }
 
-/// The part of the hash space whose response size limit a position counts against. A table on demand begins with four partitions
-/// at AWS and with one here. Its answers are as large as at AWS when each quarter of its positions counts by itself.
+/// The part of the hash space whose response size limit applies to this hash position. An on-demand table starts with four
+/// partitions at AWS and with one here. Limiting each quarter separately makes responses as large as at AWS.
 fn share(billing: Billing, position: u64) -> u64 {
     match billing {
         Billing::PayPerRequest => position >> 62,

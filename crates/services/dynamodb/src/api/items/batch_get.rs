@@ -25,7 +25,7 @@ use crate::routing::{Position, RouteError, TableRoute};
 /// The most keys in one request.
 const KEYS_MAX: usize = 100;
 
-/// One table's part, checked.
+/// The validated part of a `BatchGetItem` request that concerns one table.
 struct Part {
     /// The name or ARN, as the request has it: callers look for their items under it.
     name: String,
@@ -119,7 +119,7 @@ pub(crate) fn duplicates() -> ApiError {
     ApiError::validation("Provided list of item keys contains duplicates")
 }
 
-/// Asks for all keys at the same time; the answers by part, in the order of the keys.
+/// Reads all keys concurrently. Returns the results by table, in the order of the keys.
 async fn fetch_all(
     context: &Context<'_>,
     parts: &[Part],

@@ -21,7 +21,7 @@ use crate::routing::{Position, RouteError};
 /// The most writes in one request.
 const WRITES_MAX: usize = 25;
 
-/// One write, checked.
+/// One validated put or delete of a batch.
 struct One {
     table: usize,
     key: Item,

@@ -26,7 +26,7 @@ pub(crate) fn cancelled_because(
         .with("CancellationReasons", Value::Array(members))
 }
 
-/// Cancels the transaction when there is a reason.
+/// Returns `TransactionCanceledException` if any action has a cancellation reason.
 pub(crate) fn cancel_for(reasons: &Reasons) -> Result<(), ApiError> {
     if reasons.iter().all(Option::is_none) {
         return Ok(());

@@ -19,7 +19,7 @@ pub(crate) enum Report {
 }
 
 impl Report {
-    /// Reads the parameter; its values were checked with the other constraints.
+    /// Parses `ReturnConsumedCapacity`, whose value has already been validated.
     pub(crate) fn of(text: Option<&str>) -> Report {
         match text {
             Some("TOTAL") => Report::Total,
@@ -29,7 +29,7 @@ impl Report {
     }
 }
 
-/// Units in halves, so that sums are exact.
+/// Capacity units, counted in halves so that sums are exact.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Units {
     halves: u64,
@@ -49,12 +49,12 @@ impl Units {
         Units::whole(bytes.div_ceil(WRITE_UNIT_BYTES).max(1))
     }
 
-    /// So many whole units.
+    /// Creates a value from a whole number of capacity units.
     pub(crate) fn whole(units: u64) -> Units {
         Units { halves: units * 2 }
     }
 
-    /// Half as much: what an eventual read costs against a strong one.
+    /// Half the units: an eventually consistent read costs half of a strong one.
     pub(crate) fn halved(self) -> Units {
         Units {
             halves: self.halves / 2,
@@ -81,7 +81,7 @@ impl Units {
     }
 }
 
-/// Whether the units were read or written; transactions say it.
+/// Whether capacity units are read or write units. Transaction responses report this.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Side {
     Read,

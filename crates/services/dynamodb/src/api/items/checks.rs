@@ -9,7 +9,7 @@ use crate::api::items::input::{
 };
 use crate::api::items::transact_write::ACTIONS_MAX;
 
-/// Characters of a `ClientRequestToken`.
+/// The maximum length of a `ClientRequestToken`.
 const TOKEN_LENGTH_MAX: usize = 36;
 const CAPACITY: &[&str] = &["INDEXES", "TOTAL", "NONE"];
 const METRICS: &[&str] = &["SIZE", "NONE"];
@@ -188,7 +188,7 @@ pub(crate) fn batch_write(input: &BatchWriteInput) -> Result<(), ApiError> {
         violations.size(&at, tables.len(), 1, 25, || String::from("{}"));
         for (name, writes) in tables {
             if !(1..=25).contains(&writes.len()) {
-                // AWS shows the writes as its program prints them.
+                // AWS's error message prints the writes in its server's internal notation.
                 let shown = match writes.len() {
                     0 => String::new(),
                     count => format!("{count} WriteRequest"),

@@ -1,4 +1,5 @@
-//! Two-phase commit: prepare at every partition, decide at the ledger, finish at every partition.
+//! Two-phase commit: prepare at every partition, record the decision in an internal table (the ledger), finish at every
+//! partition.
 //!
 //! Invariants
 //! - Nobody but this coordinator asks to commit its transaction, and only after every partition has prepared it.
@@ -32,15 +33,15 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// One action of a transaction.
 #[derive(Debug, Clone)]
 pub(crate) struct Action {
-    /// Where its item is.
+    /// The table and hash position of the action's item.
     pub(crate) position: Position,
     /// The operation on the item.
     pub(crate) write: WriteOp,
-    /// Whether a failed condition is to show the item.
+    /// Whether a failed condition returns the stored item.
     pub(crate) show_old: bool,
 }
 
-/// The actions of one partition, by their places in the request.
+/// One partition's actions, identified by their indexes in the request.
 struct Part {
     places: Vec<usize>,
     to: Destination,
@@ -128,7 +129,7 @@ struct Begun {
     stamp_ms: u64,
 }
 
-/// Has the transaction committed at the ledger, then at the partitions.
+/// Records the commit decision in the ledger table, then commits at the partitions.
 async fn decide(
     context: &Context<'_>,
     Begun {
@@ -220,7 +221,8 @@ async fn prepare_all(
     joined(under_way).await
 }
 
-/// Has every partition end the transaction; whether all have said so. One that has not will ask the ledger.
+/// Sends the transaction's decision to every partition, and returns whether all acknowledged it. The others will look it up in
+/// the ledger table.
 async fn finish_all(
     calls: &Arc<PartitionCalls>,
     txn: TxnId,
@@ -235,8 +237,8 @@ async fn finish_all(
     ended.len() == parts.len() && ended.iter().all(Result::is_ok)
 }
 
-/// Ends the transaction at the positions of one part, whose partition may have split since it prepared them. A half that was left
-/// out would find the decision forgotten, and abort.
+/// Sends the decision for one partition's actions, to both halves if it has split since the prepare. A half that was left out
+/// would find the decision deleted, and abort.
 async fn finish(
     calls: Arc<PartitionCalls>,
     txn: TxnId,

@@ -12,7 +12,7 @@ use crate::ledger::RequestToken;
 /// The fields that hold a set: a list of strings whose order is irrelevant.
 const SETS: [&str; 3] = ["SS", "NS", "BS"];
 
-/// The token of a request with the request's fingerprints. The body was read before.
+/// Pairs a request's idempotency token with the fingerprints of its body, which has already been validated.
 pub(crate) fn request_token(token: &str, body: &Bytes) -> RequestToken {
     let mut content = Sha256::new();
     match Json::parse(body) {
@@ -32,7 +32,7 @@ fn hex(digest: impl AsRef<[u8]>) -> String {
     digits.collect()
 }
 
-/// Adds a value. Each begins with its kind and its length, so that no two values are the same bytes.
+/// Hashes a JSON value, prefixed with its type and length so that different values never give the same bytes.
 fn add(value: &Json<'_>, digest: &mut Sha256) {
     match value {
         Json::Null => digest.update(b"0"),

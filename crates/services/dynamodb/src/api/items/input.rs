@@ -1,4 +1,4 @@
-//! The bodies of requests about items, as they come.
+//! The JSON request bodies of item operations, before validation.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::api::items::integer::integer;
 /// `ExpressionAttributeNames`.
 pub(crate) type Names = Option<BTreeMap<String, String>>;
 
-/// Reads a body.
+/// Deserializes a JSON request body.
 ///
 /// # Errors
 /// `SerializationException` if it does not have the operation's shape; `ValidationException` for an invalid value or an unknown
@@ -102,7 +102,7 @@ pub(crate) struct AttributeUpdateInput {
     pub(crate) value: Option<WireValue>,
 }
 
-/// `PutItem`, `DeleteItem`, `UpdateItem`: what the three have in common is spelled the same.
+/// The request body of `PutItem`, `DeleteItem` and `UpdateItem`, which share most parameters.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct WriteInput {
@@ -137,7 +137,7 @@ pub(crate) struct GetInput {
     pub(crate) return_consumed_capacity: Option<String>,
 }
 
-/// `Query` and `Scan`.
+/// The request body of `Query` and `Scan`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct SearchInput {

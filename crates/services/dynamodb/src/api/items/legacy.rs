@@ -133,7 +133,7 @@ pub(crate) fn update(
     Ok(legacy::attribute_updates(&read)?)
 }
 
-/// `Expected`; none without one.
+/// Converts the legacy `Expected` parameter to a condition, if it is present.
 pub(crate) fn expected(
     expected: Option<BTreeMap<String, ExpectedInput>>,
     operator: Option<&str>,
@@ -157,7 +157,7 @@ pub(crate) fn expected(
     Ok(Some(legacy::expected(&read, joined(operator))?))
 }
 
-/// `QueryFilter` or `ScanFilter`; none without one.
+/// Converts the legacy `QueryFilter` or `ScanFilter` parameter to a condition, if it is present.
 pub(crate) fn filter(input: &mut SearchInput) -> Result<Option<Condition>, ApiError> {
     let filter = input.query_filter.take().or(input.scan_filter.take());
     let Some(filter) = filter.filter(|f| !f.is_empty()) else {

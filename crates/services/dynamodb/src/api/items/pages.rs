@@ -92,7 +92,7 @@ impl Pages<'_> {
         Ok(searched)
     }
 
-    /// A page of the rows at these positions, in the order of positions.
+    /// Scans one page of this hash range, in hash order.
     pub(crate) async fn scan(
         &self,
         segment: HashRange,
@@ -140,7 +140,7 @@ impl Pages<'_> {
         }
     }
 
-    /// The last position of the partition that has this one.
+    /// The last hash position of the partition that contains `position`.
     fn end_of_partition(&self, position: u64) -> Result<u64, ApiError> {
         let table = self.context.region.calls.table(self.name)?;
         let table = table.ok_or_else(ApiError::no_table)?;

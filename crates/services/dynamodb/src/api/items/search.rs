@@ -170,7 +170,8 @@ enum Kind {
     Scan,
 }
 
-/// Reads the expressions, or the older parameters in their place. The key condition is read later: it needs the keys.
+/// Parses the request's expressions, or the equivalent legacy parameters. The key condition is parsed later, as it needs the key
+/// schema.
 fn parse(input: &mut SearchInput, kind: Kind) -> Result<Parsed, ApiError> {
     legacy::check_search(input, kind == Kind::Query)?;
     let names = input.expression_attribute_names.take();
@@ -210,7 +211,7 @@ pub(crate) fn key_condition(
     }
 }
 
-/// The positions of `Segment` among `TotalSegments`.
+/// The hash range of a parallel scan's `Segment`, out of `TotalSegments`.
 fn segment(input: &SearchInput) -> Result<HashRange, ApiError> {
     let (segment, total) = match (input.segment, input.total_segments) {
         (None, None) => return Ok(HashRange::ALL),

@@ -18,7 +18,7 @@ pub(crate) struct Selection {
     pub(crate) fetches: bool,
 }
 
-/// Reads `Select` together with what it allows and asks for.
+/// Validates `Select` against the projection and the index, and resolves which attributes to return.
 pub(crate) fn selection(
     input: &SearchInput,
     source: &Source<'_>,
@@ -57,7 +57,7 @@ pub(crate) fn selection(
     select_of(select, source, paths)
 }
 
-/// Resolves `select` for rows that may lack some of `paths`.
+/// Resolves `Select` for the table or index that is read. An index may not project all of `paths`.
 pub(crate) fn select_of(
     select: Option<&str>,
     source: &Source<'_>,

@@ -27,7 +27,7 @@ pub(crate) enum Rows<'a> {
     },
 }
 
-/// The rows and their keys.
+/// The table or index that a query or scan reads, with its key schemas.
 #[derive(Debug, Clone)]
 pub(crate) struct Source<'a> {
     pub(crate) rows: Rows<'a>,
@@ -113,7 +113,7 @@ impl<'a> Source<'a> {
         Ok(freshness)
     }
 
-    /// Puts the units where `ConsumedCapacity` shows them.
+    /// Adds the units to the table's or the index's entry in `ConsumedCapacity`.
     pub(crate) fn charge(&self, consumed: &mut Consumed, units: Units) {
         let one = |name: &str| [(name.to_owned(), units)].into();
         match self.rows {

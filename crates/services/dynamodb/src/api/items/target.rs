@@ -19,7 +19,8 @@ const TRANSACTIONS: [&str; 3] = [
 /// The table of an operation on items.
 ///
 /// # Errors
-/// `ResourceNotFoundException` when it is not there, not yet or not any more; `ValidationException` for a transaction in strong mode.
+/// `ResourceNotFoundException` if the table does not exist, or does not serve yet; `ValidationException` for a transaction on a
+/// strongly consistent global table.
 pub(crate) fn table(context: &Context<'_>, name: &str) -> Result<Arc<TableRoute>, ApiError> {
     let found = context.region.calls.table(name)?;
     let found = found
@@ -37,10 +38,10 @@ pub(crate) fn table(context: &Context<'_>, name: &str) -> Result<Arc<TableRoute>
     Ok(found)
 }
 
-/// Where the item of that key is. The key was checked before.
+/// The hash position of the item with this key, which must already be validated.
 ///
 /// # Errors
-/// Never, after the check.
+/// None for a validated key.
 pub(crate) fn of_key(name: &str, schema: &KeySchema, key: &Item) -> Result<Position, ApiError> {
     let encoded = schema.encode(key).ok_or_else(|| {
         ApiError::validation("The provided key element does not match the schema")

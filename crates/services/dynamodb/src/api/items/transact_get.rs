@@ -31,7 +31,7 @@ use crate::routing::{Position, RouteError};
 const ROUNDS_MAX: usize = 8;
 /// Pause before another round.
 const PAUSE: Duration = Duration::from_millis(5);
-/// Bytes of all items of one answer.
+/// The most bytes of items in one response.
 const ANSWER_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 #[derive(Serialize)]

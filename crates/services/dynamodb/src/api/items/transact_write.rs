@@ -33,9 +33,9 @@ use crate::routing::TableRoute;
 
 /// The most actions in one request.
 pub(crate) const ACTIONS_MAX: usize = 100;
-/// Bytes of all items of one request.
+/// The most bytes of items in one request.
 pub(crate) const REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Longest wait for the ledger to be made.
+/// The timeout for creating the ledger, the internal table of transaction decisions.
 const LEDGER_WAIT: Duration = Duration::from_secs(5);
 /// The polling interval while the ledger table is being created.
 const LEDGER_POLL: Duration = Duration::from_millis(10);
@@ -80,7 +80,8 @@ pub(crate) async fn transact_write_items(
 /// The result of an executed transaction.
 pub(crate) struct Executed {
     pub(crate) answers: Vec<WriteAnswer>,
-    /// Whether its token had been used: then nothing was written, and the sizes are those of the items as they are.
+    /// Whether the idempotency token had already been used: then nothing was written, and the sizes are those of the stored
+    /// items.
     repeated: bool,
 }
 
@@ -186,7 +187,8 @@ async fn settle_cancelled(
     }
 }
 
-/// The error as it is without the action that uses up the token, which the caller did not send.
+/// Removes from a cancellation error the reason of the internal action that records the idempotency token. The caller did not
+/// send that action.
 fn without_token(mut e: ApiError) -> ApiError {
     let Some(Value::Array(mut reasons)) = e.members.remove("CancellationReasons") else {
         return e;
@@ -204,7 +206,7 @@ fn without_token(mut e: ApiError) -> ApiError {
         .with("CancellationReasons", Value::Array(reasons))
 }
 
-/// The record of a token that was used and has not expired.
+/// The stored record of an idempotency token, if it was used and has not expired.
 async fn used(context: &Context<'_>, token: &RequestToken) -> Result<Option<Item>, ApiError> {
     let id = ledger::token_id(&token.token);
     let to = ledger::position(&id);

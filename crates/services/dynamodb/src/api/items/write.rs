@@ -22,7 +22,7 @@ use crate::messages::{Answer, Op};
 use crate::model::{IndexNumber, TableRecord};
 use crate::routing::RouteError;
 
-/// The three writes of one item, and the check that transactions have beside them.
+/// The kind of a single-item write: put, delete, update, or a transaction's condition check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verb {
     Put,

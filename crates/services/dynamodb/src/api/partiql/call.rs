@@ -1,11 +1,11 @@
-//! A statement's one call to a partition, which can be made beside those of other statements.
+//! A statement's single RPC to a partition, which can run concurrently with those of other statements.
 
 use std::sync::Arc;
 
 use crate::messages::{Answer, Freshness, Op};
 use crate::routing::{PartitionCalls, Position, RouteError};
 
-/// One call.
+/// One statement's RPC to a partition.
 #[derive(Debug, Clone)]
 pub(super) struct Call {
     pub(super) to: Position,

@@ -1,4 +1,4 @@
-//! The bodies of requests about statements, and what AWS's model of the API says about them.
+//! The request bodies of PartiQL operations, and their validation against AWS's API model.
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -11,13 +11,13 @@ use crate::api::constraints::{Place, Violations};
 use crate::api::error::ApiError;
 use crate::api::items::integer::integer;
 
-/// Statements of one batch.
+/// The most statements in one batch.
 const BATCH_MAX: usize = 25;
-/// Statements of one transaction.
+/// The most statements in one transaction.
 const TRANSACTION_MAX: usize = 100;
-/// Characters of a `NextToken`.
+/// The maximum length of a `NextToken`.
 const NEXT_TOKEN_CHARS_MAX: usize = 32_768;
-/// Characters of a `ClientRequestToken`.
+/// The maximum length of a `ClientRequestToken`.
 const REQUEST_TOKEN_CHARS_MAX: usize = 36;
 const CAPACITY: &[&str] = &["INDEXES", "TOTAL", "NONE"];
 const ON_FAILURE: &[&str] = &["ALL_OLD", "NONE"];
@@ -78,7 +78,7 @@ pub(super) fn values(parameters: Option<Vec<WireValue>>) -> Vec<AttributeValue> 
     parameters.map(|WireValue(value)| value).collect()
 }
 
-/// Whether a failed condition is to show the item.
+/// Whether a failed condition returns the stored item.
 pub(super) fn shows_old(on_failure: Option<&str>) -> bool {
     on_failure == Some("ALL_OLD")
 }

@@ -8,19 +8,19 @@ use quorate_dynamo_lang::{AttributeValue, KeySchema, ScalarType, key_codec};
 
 use crate::api::error::ApiError;
 
-/// The directions of a SELECT.
+/// The sort directions of a SELECT's ORDER BY.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Order {
-    /// Whether rows of one hash key come by rising range key.
+    /// Whether the rows of one partition key come in ascending sort key order.
     pub(super) forward: bool,
-    /// The direction of hash keys, when they have one.
+    /// Whether partition keys come in ascending order; none if they are not ordered.
     hash_forward: Option<bool>,
 }
 
 /// Checks ORDER BY, and orders the reads of `plan` by it.
 ///
 /// # Errors
-/// `ValidationException` for an order that no key has.
+/// `ValidationException` for an order that the key schema cannot provide.
 pub(super) fn arrange(
     select: &Select,
     keys: &KeySchema,
@@ -107,7 +107,7 @@ fn directed(ordering: Ordering, forward: bool) -> Ordering {
     }
 }
 
-/// Bytes that sort as the values do, one after the other.
+/// Concatenates the values' order-preserving encodings.
 fn bytes<'a>(values: impl Iterator<Item = &'a AttributeValue>) -> Vec<u8> {
     let mut out = Vec::new();
     for value in values {

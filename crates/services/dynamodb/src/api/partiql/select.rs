@@ -1,4 +1,4 @@
-//! SELECT: by keys, by partitions, or over everything.
+//! Executes a SELECT as key lookups, as queries, or as a full scan.
 
 use quorate_dynamo_lang::partiql::{KeyPlan, NamedItem, Naming, Select, named_item, plan_keys};
 use quorate_dynamo_lang::{
@@ -30,7 +30,7 @@ pub(super) struct Options {
     pub(super) from: Place,
 }
 
-/// A page.
+/// One page of a SELECT's results.
 #[derive(Debug, Default)]
 pub(super) struct Found {
     pub(super) items: Vec<Item>,
@@ -98,7 +98,7 @@ pub(super) async fn run(
 /// The single item that a SELECT in a batch or transaction reads. Its WHERE clause must be exactly the key.
 ///
 /// # Errors
-/// When lists name too many items; `unnamed` when the clause is not a key.
+/// If IN lists name too many items. The message is `unnamed` if the WHERE clause is not exactly a key.
 pub(super) fn one_item(
     select: &Select,
     keys: &KeySchema,
@@ -144,7 +144,8 @@ fn freshness(source: &Source<'_>, consistent: Option<bool>) -> Result<Freshness,
     Ok(freshness)
 }
 
-/// The attributes that columns are taken from. A column is cut out here: its place in a list is that in the whole list.
+/// The top-level attributes that the SELECT's columns need. Nested paths are extracted afterwards, so list indexes refer to the
+/// whole list.
 fn paths(select: &Select) -> Option<Projection> {
     let columns = select.columns.as_ref()?;
     let mut names: Vec<&str> = Vec::new();
@@ -215,7 +216,7 @@ fn refuse_unprojected(plan: &KeyPlan, source: &Source<'_>) -> Result<(), ApiErro
     )))
 }
 
-/// The rows of an index that have this full key.
+/// The key condition that matches the index rows with exactly this key.
 fn exactly(key: &Item, keys: &KeySchema) -> KeyCondition {
     let pick = |names: &[(String, _)]| -> Vec<(String, AttributeValue)> {
         let value = |(name, _): &(String, _)| Some((name.clone(), key.get(name)?.clone()));

@@ -39,7 +39,7 @@ pub(super) struct Tokens {
 }
 
 impl Tokens {
-    /// The tokens of this statement.
+    /// Creates the pagination token codec for this statement and its parameters.
     pub(super) fn of(statement: &str, parameters: &[AttributeValue]) -> Tokens {
         let mut digest = Sha256::new();
         digest.update(statement.len().to_be_bytes());

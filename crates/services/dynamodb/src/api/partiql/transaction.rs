@@ -28,7 +28,7 @@ use crate::routing::TableRoute;
 const NOT_BY_KEY: &str =
     "Select statements within ExecuteTransaction must specify the primary key in the where clause.";
 
-/// A statement with its table, if that is there.
+/// One statement of a transaction, with its table if that exists.
 struct Member {
     statement: Statement,
     table: Result<Arc<TableRoute>, ApiError>,

@@ -28,7 +28,7 @@ pub(super) struct Write {
 }
 
 impl Write {
-    /// The write of a statement that is not SELECT.
+    /// Plans the single-item write of any statement other than SELECT.
     ///
     /// # Errors
     /// Validation errors, with AWS's messages.
@@ -145,7 +145,7 @@ pub(super) fn key_type_mismatch(name: &str) -> ApiError {
     ))
 }
 
-/// RETURNING, of a statement that may have it.
+/// The statement's RETURNING clause, if it has one.
 pub(super) fn returning(statement: &Statement) -> Option<Returning> {
     match statement {
         Statement::Update(update) => update.returning,

@@ -1,5 +1,5 @@
-//! The permissions that operations on items need. A batch has an action of its own, and each part of a transaction has that of
-//! its kind.
+//! The permissions that operations on items need. A batch has its own IAM action. Each part of a transaction needs the action of
+//! its single-item operation.
 
 use quorate_wire::access::keys;
 use quorate_wire::model::Operations;

@@ -58,7 +58,7 @@ impl<'a> Encrypted<'a> {
     }
 }
 
-/// Adds `kms:Decrypt` for the table of each need.
+/// Adds `kms:Decrypt` for each table that the required permissions name.
 pub(super) fn with_item_needs(
     context: &Context<'_>,
     mut needs: Vec<Need>,

@@ -1,4 +1,4 @@
-//! A table, or something below it, as policies see it. A view is enough, so nodes can answer other regions.
+//! A table or its subresource, as IAM policies see it. This needs only the local catalog view, so nodes can answer other regions.
 
 use std::sync::Arc;
 
@@ -10,7 +10,8 @@ use quorate_wire::access::{Policy, PolicyKind};
 use super::kms::Encrypted;
 use crate::model::{Backup, TableRecord};
 
-/// Carries out a lookup on one of this region's tables or backups. A table's policy covers only the table itself.
+/// Completes a required permission by looking up one of this region's tables or backups. A table's policy covers only the table
+/// itself.
 ///
 /// # Errors
 /// When records cannot be read.

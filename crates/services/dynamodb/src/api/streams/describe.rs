@@ -48,7 +48,7 @@ pub(super) async fn find_by(
         let stream = *taps.all_streams().filter(is_visible).find(&is_wanted)?;
         Some((table, stream))
     };
-    // Readers take "not found" for a shard's end, so a view that is behind must not say it.
+    // Stream readers treat "not found" as the end of a shard, so confirm it by a quorum read: the local view may be stale.
     if let Some(found) = context.catalog().read(id).await?.and_then(with_stream) {
         return Ok(Some(found));
     }
@@ -129,7 +129,7 @@ pub(super) async fn describe(
     } })))
 }
 
-/// The stream that an ARN names, with what its table's partitions say.
+/// The stream that an ARN names, with its table and the extent of each partition's change log.
 async fn with_extents(
     context: &Context<'_>,
     arn: &str,

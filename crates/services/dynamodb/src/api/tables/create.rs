@@ -105,7 +105,7 @@ impl<'j> Request<'j> {
         violations.finish()
     }
 
-    /// The table that is asked for. Its number is given when it is written.
+    /// Builds the requested table's record. Its number is assigned when it is written to the catalog.
     fn record(&self, context: &Context<'_>) -> Result<TableRecord, ApiError> {
         let billing = match self.billing {
             Some("PAY_PER_REQUEST") => Billing::PayPerRequest,
@@ -221,7 +221,8 @@ pub(super) fn asked_table<'j>(
     Ok((name, request.record(context)?))
 }
 
-/// Gives the table its number and writes it, unless there is one of its name. `with` gives what is written with it.
+/// Assigns the table its number and writes it to the catalog, unless its name is taken. `with` adds further writes to the
+/// transaction.
 pub(super) async fn insert(
     context: &Context<'_>,
     name: &str,

@@ -12,7 +12,7 @@ use crate::api::tables::replicas;
 use crate::api::tables::settle::settled;
 use crate::model::{Filling, IndexStatus, TableRecord, TableStatus};
 
-/// `DeleteTable`: the controller takes the table apart afterwards.
+/// `DeleteTable`: marks the table for deletion. The controller then removes its partitions.
 pub(super) async fn delete(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
     let name = named_table(context, body)?;
     let record = retry(|| async {
@@ -36,7 +36,7 @@ pub(super) async fn delete(context: &Context<'_>, body: &Body<'_>) -> Result<Val
 
 /// Checks that the table may be deleted.
 fn check(name: &str, table: &TableRecord) -> Result<(), ApiError> {
-    // A restore that fails may be given up before its last attempt.
+    // A table whose restore is failing may be deleted before the retries run out.
     if let Some(Filling::Restore {
         trouble: Some(_), ..
     }) = table.filling

@@ -77,7 +77,7 @@ pub(super) fn table_description(context: &Context<'_>, name: &str, table: &Table
     Value::Object(shown)
 }
 
-/// Warm throughput as it is: what was asked for, at least what the billing gives.
+/// The effective warm throughput: the requested value, but at least what the billing mode provides.
 pub(super) fn warm_units(billing: Billing, throughput: &Throughput) -> (u64, u64) {
     let (read, write) = match billing {
         Billing::PayPerRequest => (ON_DEMAND_WARM_READ, ON_DEMAND_WARM_WRITE),
@@ -266,7 +266,7 @@ fn warm(billing: Billing, throughput: &Throughput) -> Value {
     json!({ "ReadUnitsPerSecond": read, "WriteUnitsPerSecond": write, "Status": "ACTIVE" })
 }
 
-/// The maxima on demand; -1 is AWS's word for none.
+/// The `OnDemandThroughput` field; -1 means no limit, as at AWS.
 fn on_demand(throughput: &Throughput) -> Option<Value> {
     let read = throughput.on_demand_read_max;
     let write = throughput.on_demand_write_max;

@@ -1,4 +1,4 @@
-//! Which operation about tables a request asks for.
+//! Dispatches table operations to their handlers.
 
 use bytes::Bytes;
 use serde_json::Value;

@@ -16,7 +16,7 @@ const PRECISIONS: [&str; 2] = ["MILLISECOND", "MICROSECOND"];
 
 /// An enabled destination.
 pub struct KinesisFeed {
-    /// The resource in the ARN of its internal stream.
+    /// The resource part of the ARN of the internal stream that supplies the records.
     pub source: String,
     /// The ARN of the Kinesis data stream.
     pub destination: String,

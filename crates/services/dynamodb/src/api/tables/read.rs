@@ -11,7 +11,7 @@ use crate::api::tables::describe::table_description;
 use crate::ledger::is_internal;
 use crate::model::{FailedRestore, TableRecord};
 
-/// Names on a page, at most and where no limit was sent.
+/// The maximum and default number of table names on a page.
 const PAGE_MAX: usize = 100;
 const NAME_LENGTH_MIN: usize = 3;
 const NAME_LENGTH_MAX: usize = 255;

@@ -10,7 +10,8 @@ use crate::model::{IndexStatus, TableRecord, TableStatus};
 /// shows the change as under way.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// The record to answer with. `written` is the one that the request has committed.
+/// The table record for the response; in test mode, waits for the change to complete first. `written` is the record that the
+/// request committed.
 pub(super) async fn settled(
     context: &Context<'_>,
     name: &str,

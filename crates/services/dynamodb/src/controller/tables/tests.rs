@@ -1,4 +1,4 @@
-//! Tables of records and the steps that follow from them, carried out on a catalog in memory.
+//! Tests of the controller's decisions about tables, on an in-memory catalog.
 
 use quorate_base::NodeId;
 use quorate_control::Catalog;
@@ -107,7 +107,7 @@ impl World {
         decide_table(&table, &partitions, &placement, UnixMillis(10_000))
     }
 
-    /// Makes one step. Whether there was anything to do.
+    /// Runs one controller decision. Returns whether it changed anything.
     async fn step(&self) -> bool {
         let decision = self.decide();
         if decision.is_empty() {
@@ -306,7 +306,7 @@ async fn a_step_is_not_made_on_records_that_changed_since() {
     let stale = decision.txn(&read, None);
     world.catalog.commit(stale).await.unwrap_err();
     assert!(world.partitions().is_empty());
-    // Two controllers that place at the same time: the second finds the counter changed.
+    // Two controllers that create partitions at the same time: the second finds the counter changed.
     let read = world.table().unwrap();
     let decision = world.decide();
     let first = decision.txn(&read, None);

@@ -25,7 +25,8 @@ const RANKED_WITHIN: Duration = Duration::from_millis(1_200);
 const POLL_EVERY: Duration = Duration::from_millis(50);
 
 impl AgentHost {
-    /// Waits until it is time to see whether a fence can be lifted. While it holds, a new primary has the only copy of some writes.
+    /// Waits until the next check of whether the replicas' fence can be lifted. While they are fenced, a new primary has the only
+    /// copy of some writes.
     pub(crate) async fn fence_poll_due(&self) {
         let is_fenced = |at: &Option<Instant>| at.is_some_and(|at| at.elapsed() < FENCED_FOR);
         drop(
@@ -40,7 +41,7 @@ impl AgentHost {
 
     /// Fences this zone's replicas of a silent primary, or renews their fence.
     ///
-    /// Returns their offsets.
+    /// Returns the fenced replicas' replication offsets.
     pub(super) async fn fence_replicas(
         &self,
         cache: &Cache,

@@ -1,5 +1,5 @@
-//! The Sentinels of this node's zone: started, told what to watch, and followed. One watches the caches without transit
-//! encryption, another one those with it: Sentinel's TLS is a setting of its whole process.
+//! Starts and configures this zone's Sentinels, and records their elections. One watches the caches without transit encryption,
+//! another one those with it: Sentinel's TLS is a setting of its whole process.
 //!
 //! Invariant: a Sentinel's choice of primary is recorded only when its configuration epoch is above the record's `elected`.
 

@@ -97,7 +97,7 @@ impl SentinelSupervisor {
         }
     }
 
-    /// The passwords that all Sentinels share; made by whoever comes first.
+    /// The passwords that all Sentinels share; the first caller generates them.
     async fn passwords(&self) -> Result<SentinelPasswords, CatalogError> {
         let catalog = &self.host.catalog;
         if let Some(known) = catalog.read::<SentinelPasswords>(PASSWORDS).await? {

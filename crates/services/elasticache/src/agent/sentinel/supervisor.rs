@@ -94,14 +94,14 @@ pub(super) struct SentinelSupervisor {
     news_at: Instant,
     /// The caches that the Sentinel was told to watch, by name.
     watching: BTreeMap<String, MonitoredCache>,
-    /// The other Sentinels, as it was last told of them.
+    /// The other Sentinels, as last announced to this one.
     others: Vec<(String, SocketAddr)>,
 }
 
-/// A cache as its Sentinel was told of it.
+/// The monitoring configuration that the Sentinel was given for one cache.
 struct MonitoredCache {
     resource_id: String,
-    /// The epoch of the last primary that it was told of.
+    /// The configuration epoch of the last primary that the Sentinel was given.
     elected: u64,
 }
 
@@ -196,7 +196,7 @@ impl SentinelSupervisor {
                 && let Some(told) = self.watching.get_mut(&master.name)
             {
                 if master.config_epoch < wanted.elected {
-                    // The Sentinel switches as it would for another one's election, and tells its clients.
+                    // The Sentinel switches as it would for another Sentinel's election, and tells its clients.
                     let news = WatchedMaster::told(&master.name, wanted.primary, wanted.elected);
                     introduce(own, &news, &self.others).await?;
                     told.elected = wanted.elected;

@@ -101,7 +101,8 @@ impl Plan {
             }
             shards.insert(ShardNumber(shard_number), shard);
         }
-        // A snapshot may have more shards than were asked for. They give their keys to the others, and go.
+        // A snapshot may have more shards than requested. The extra shards migrate their keys to the others, and are then
+        // removed.
         let extra: Vec<_> = shards
             .keys()
             .skip(self.settings.shards.into())
@@ -142,7 +143,7 @@ pub(crate) async fn write_new(
     write_new_telling(context, id, plan, &[]).await
 }
 
-/// As [`write_new`], with the sentences of events about the cache.
+/// Like [`write_new`], and also emits events with these messages.
 pub(crate) async fn write_new_telling(
     context: &Context<'_>,
     id: &str,

@@ -8,7 +8,7 @@ use crate::model::{Cache, CacheKind, Member, MemberNumber, ShardNumber};
 /// A snapshot of all the region's caches.
 pub(crate) struct Caches(Vec<Stored<Cache>>);
 
-/// A cache cluster: a member of a group, or a cache of its own.
+/// A cache cluster: a member of a replication group, or a standalone cache.
 #[derive(Clone, Copy)]
 pub(crate) struct ClusterRef<'c> {
     pub(crate) stored: &'c Stored<Cache>,
@@ -25,7 +25,7 @@ impl Caches {
         self.0.iter()
     }
 
-    /// The first cache that fits.
+    /// The first cache that matches the predicate.
     pub(crate) fn find(&self, fits: impl Fn(&Cache) -> bool) -> Option<&Stored<Cache>> {
         self.0.iter().find(|cache| fits(&cache.record))
     }

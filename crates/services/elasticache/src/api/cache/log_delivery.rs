@@ -9,7 +9,7 @@ use crate::model::{Engine, LogDelivery, LogDestination, Settings};
 const LOG_TYPES: [&str; 2] = ["slow-log", "engine-log"];
 const FORMATS: [&str; 2] = ["json", "text"];
 
-/// Applies what the request says of each type of log; the other type stays as it is.
+/// Applies the request's delivery settings for each log type. A type that it omits is unchanged.
 pub(super) fn change(params: &Params<'_>, settings: &mut Settings) -> Result<bool> {
     let list = "LogDeliveryConfigurations";
     let given = params.structures(list, "LogDeliveryConfigurationRequest");
@@ -52,7 +52,7 @@ fn one_of(asked: &Params<'_>, name: &str, known: &[&str]) -> Result<String> {
     Ok(asked.required(name)?.to_owned())
 }
 
-/// The element of a cache.
+/// A cache's `LogDeliveryConfigurations` XML element.
 pub(crate) fn to_element(logs: &[LogDelivery]) -> Element {
     Element::list("LogDeliveryConfigurations", logs, |log| {
         let (kind, details) = match &log.destination {

@@ -13,7 +13,7 @@ use crate::api::{Context, ElastiCacheError, Result, check, invalid, parameter_gr
 use crate::model::{Cache, Engine, ParameterGroup, Status};
 use crate::offerings::{default_group, family_told, version_key};
 
-/// Applies the plain request parameters, and the other settings that take effect with the answer.
+/// Applies the settings that take effect immediately, without an engine restart.
 pub(crate) fn change_settings(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
     let params = &context.params;
     let settings = &mut cache.settings;
@@ -37,8 +37,8 @@ pub(crate) fn change_settings(context: &Context<'_>, cache: &mut Cache) -> Resul
     Ok(())
 }
 
-/// Makes a new engine version pending; a version of another family takes a parameter group of that family. Returns the parameter
-/// group that the cache then has, where it has to be held.
+/// Makes a new engine version pending; a version of another family takes a parameter group of that family. Returns that parameter
+/// group if the transaction must guard it against concurrent deletion.
 pub(crate) async fn change_waiting(
     context: &Context<'_>,
     cache: &mut Cache,
@@ -107,8 +107,8 @@ pub(crate) async fn change_version(
     Ok(())
 }
 
-/// The engine that the cache is to have: Redis may become Valkey, as its data and clients go on with that. An engine that
-/// waits for the maintenance window stays when none is named.
+/// The cache's requested engine. Redis may become Valkey, which is compatible with its data and clients. If the request names
+/// none, a pending engine change is kept.
 pub(crate) fn engine_asked(context: &Context<'_>, cache: &Cache) -> Result<Engine> {
     let current = cache.settings.engine;
     let Some(asked) = context.params.text("Engine") else {

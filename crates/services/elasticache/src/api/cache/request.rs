@@ -11,7 +11,7 @@ use crate::api::{Context, ElastiCacheError, Kind, Result, check, refused, snapsh
 use crate::model::{CacheKind, Engine, Settings, Snapshot};
 use crate::offerings::{default_group, family_told, has_data_tiering};
 
-/// Ports of AWS's defaults.
+/// AWS's default ports.
 const REDIS_PORT: u16 = 6379;
 const MEMCACHED_PORT: u16 = 11_211;
 

@@ -68,7 +68,7 @@ pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// The order that a replica is to lead, where the primary is among the members that restart and may be replaced.
+/// The switchover to queue before a reboot, if the primary is among the rebooted members and can fail over.
 fn hand_over(cache: &Cache, number: ShardNumber, restarting: &[MemberNumber]) -> Option<Order> {
     let shard = cache.topology.shards.get(&number)?;
     let primary = shard.primary.filter(|p| restarting.contains(p));
@@ -100,7 +100,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
         write(context, txn, name, cluster, cache).await }).await
 }
 
-/// Refuses clusters with something under way.
+/// Refuses a cache cluster that has an operation in progress.
 pub(super) fn require_available(name: &str, cluster: ClusterRef<'_>) -> Result<()> {
     if cluster.stored.record.status == Status::Available {
         return Ok(());
@@ -111,7 +111,7 @@ pub(super) fn require_available(name: &str, cluster: ClusterRef<'_>) -> Result<(
     ))
 }
 
-/// The members that node ids mean.
+/// Resolves cache node ids to members.
 pub(super) fn nodes_named(
     cluster: ClusterRef<'_>,
     names: &[&str],

@@ -39,8 +39,8 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         write(context, txn, name, cluster, cache).await }).await
 }
 
-/// `NumCacheNodes`: nodes come and go at once, or wait for the window with ports of their own. Asking for the nodes that are
-/// there takes a waiting change back.
+/// Applies `NumCacheNodes`: adds or removes nodes now, or in the maintenance window with their ports reserved now. Requesting the
+/// current count cancels a pending change.
 fn change_nodes(
     context: &Context<'_>,
     cluster: ClusterRef<'_>,

@@ -34,13 +34,13 @@ pub(super) async fn of_new(context: &Context<'_>, engine: Engine, encrypted: boo
     Ok(Auth::Users(check_groups(context, engine, groups).await?))
 }
 
-/// Applies what a modification says.
+/// Applies a modify request's changes to authentication.
 pub(super) async fn change(context: &Context<'_>, settings: &mut Settings) -> Result<()> {
     let params = &context.params;
     let strategy = params.text("AuthTokenUpdateStrategy");
     let token = params.text("AuthToken");
     let add = params.list("UserGroupIdsToAdd", "member");
-    // Removals come first: one request takes a group from users to a token.
+    // Process removals first, so that one request can switch from user groups to an AUTH token.
     remove_groups(context, settings)?;
     match (strategy, token) {
         (None, None) => {}
@@ -150,7 +150,7 @@ async fn add_groups(context: &Context<'_>, settings: &mut Settings, add: Vec<&st
     Ok(())
 }
 
-/// Checks that there is one user group, and that it is of the engine.
+/// Checks that there is only one user group, and that it suits the cache's engine.
 pub(crate) async fn check_groups(
     context: &Context<'_>,
     engine: Engine,

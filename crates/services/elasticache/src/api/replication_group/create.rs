@@ -130,7 +130,7 @@ pub(super) fn check_failover(settings: &Settings) -> Result<()> {
     Ok(())
 }
 
-/// How many members of how many shards, and where.
+/// A new replication group's numbers of shards and members, and their zones.
 struct Layout {
     cluster_mode: bool,
     shards: u16,

@@ -96,7 +96,7 @@ pub(super) fn shard_number(cache: &Cache, name: &str) -> Result<ShardNumber> {
     found.ok_or_else(|| ElastiCacheError::NodeGroupNotFound(name.to_owned()))
 }
 
-/// Refuses groups with something under way.
+/// Refuses a replication group that has an operation in progress.
 pub(super) fn require_available(stored: &Stored<Cache>) -> Result<()> {
     if stored.record.status == Status::Available {
         return Ok(());

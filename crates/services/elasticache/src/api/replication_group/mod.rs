@@ -1,4 +1,4 @@
-//! Replication groups: what is asked of them, written down as intent.
+//! The handlers for replication groups, which record the desired state in the catalog.
 
 mod auth;
 mod create;

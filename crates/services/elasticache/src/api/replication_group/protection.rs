@@ -61,7 +61,7 @@ pub(super) fn check_durable(settings: &Settings) -> Result<()> {
 }
 
 /// Checks that durability holds while slots move. Only Valkey 8 and later tell their replicas that a slot is migrating. With
-/// other engines a successor takes the keys that have left for missing, and clients' next writes replace them.
+/// other engines a promoted replica treats already migrated keys as missing, and clients' next writes replace them.
 pub(super) fn check_resharding(settings: &Settings) -> Result<()> {
     let tells_replicas =
         settings.engine == Engine::Valkey && version_key(&settings.engine_version) >= vec![8];
@@ -105,7 +105,7 @@ fn transit(context: &Context<'_>, before: Transit) -> Result<Transit> {
         (true, Some(mode)) => Ok(mode),
         (true, None) if before == Transit::Off => Ok(Transit::Required),
         (true, None) => Ok(before),
-        // Tools repeat the mode while they switch encryption off, or never had it on.
+        // Tools send `TransitEncryptionMode` even when encryption is off, or is being switched off.
         (false, _)
             if context.action == "ModifyReplicationGroup" && mode != Some(Transit::Preferred) =>
         {

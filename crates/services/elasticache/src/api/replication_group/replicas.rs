@@ -13,7 +13,7 @@ use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, check, invalid,
 use crate::decide::endpoints::member_endpoint_id;
 use crate::model::{Cache, Member, MemberNumber, Order, ShardNumber, Status};
 
-/// The target of each shard: replicas, and zones for those that come.
+/// Each shard's requested replica count, and the zones for added replicas.
 type Wanted = BTreeMap<ShardNumber, (u16, Vec<ZoneName>)>;
 
 /// `IncreaseReplicaCount`.
@@ -144,7 +144,7 @@ pub(crate) fn remove_replica(
     Ok(cache)
 }
 
-/// Puts a member into a shard, unplaced, and its endpoint into the transaction.
+/// Adds a member to a shard, without a node yet, and adds its endpoint to the transaction.
 pub(super) fn add_member(
     context: &Context<'_>,
     id: &str,
@@ -165,7 +165,7 @@ pub(super) fn add_member(
     Ok(txn.insert(&member_endpoint_id(id, shard_number, number), &endpoint))
 }
 
-/// Replicas of a shard that are not about to go.
+/// The number of a shard's replicas that are not being removed.
 fn replicas_of(cache: &Cache, shard: ShardNumber) -> u16 {
     let shard = cache.topology.shards.get(&shard);
     let count = shard.map_or(0, |shard| shard.members.len().saturating_sub(1));
@@ -238,7 +238,7 @@ fn wanted(context: &Context<'_>, cache: &Cache) -> Result<Wanted> {
         let count = check::number(&shard, "NewReplicaCount", bounds.clone())?.unwrap_or(0);
         let zones = shard.texts("PreferredAvailabilityZones", "PreferredAvailabilityZone");
         let zones = zones.unwrap_or_default();
-        // AWS lists the zones of all members; the last ones are those of the members that come.
+        // AWS lists the zones of all members; the last ones are those of the added members.
         let coming = usize::from(count.saturating_sub(replicas_of(cache, number)));
         let skip = match zones.len() == usize::from(count) + 1 {
             true => zones.len() - coming,

@@ -1,5 +1,4 @@
-//! `ModifyReplicationGroupShardConfiguration`: shards come without slots and go once they have none; the controller moves
-//! the slots.
+//! `ModifyReplicationGroupShardConfiguration`: shards are added empty, and removed once empty. The controller migrates the slots.
 
 use quorate_base::{Epoch, ZoneName};
 use quorate_control::{Stored, Txn};

@@ -67,7 +67,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// The cache cluster that a snapshot was asked of, and its zone. `member`: none for a cache of its own.
+/// The id and zone of a snapshot's source cache cluster; none in cluster mode. `member` is none for a standalone cache.
 fn source(
     stored: &Stored<Cache>,
     member: Option<(ShardNumber, MemberNumber)>,
@@ -176,7 +176,7 @@ pub(crate) async fn copy(context: &Context<'_>) -> Reply {
     Ok(vec![shape::to_element(context, &id, &snapshot, true)])
 }
 
-/// Writes the record of a copy. The request names both snapshots by `member`, after `Source` and `Target`.
+/// Writes the record of a snapshot copy. The request parameters `Source{member}` and `Target{member}` name the two snapshots.
 pub(crate) async fn begin_copy(
     context: &Context<'_>,
     kind: Kind,

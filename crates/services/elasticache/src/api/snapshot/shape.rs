@@ -83,8 +83,7 @@ pub(super) fn to_element(
         )
 }
 
-/// The cache cluster that a snapshot is of. A replication group's is of the member that had it; of a group with cluster mode
-/// it is of none.
+/// A snapshot's source cache cluster. For a replication group this is the member that it was taken from; none in cluster mode.
 pub(super) fn cluster_of(snapshot: &Snapshot) -> Option<String> {
     if snapshot.kind != CacheKind::ReplicationGroup {
         return Some(snapshot.cache.clone());

@@ -1,4 +1,4 @@
-//! Options that are recorded and shown.
+//! Tests of options that are only stored and reported.
 
 use super::world::{CLUSTER, GROUP, World};
 

@@ -1,4 +1,4 @@
-//! A region with three zones and engines in each, and what its answers say.
+//! The test fixture: a region with engines in three zones, and helpers that parse its responses.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -38,7 +38,7 @@ impl EndpointPorts for Ports {
     }
 }
 
-/// The leaves of an answer, each with the path of names that leads to it.
+/// The leaf elements of an XML response, each with its path.
 #[derive(Debug)]
 pub(super) struct Reply(Vec<(String, String)>);
 
@@ -69,7 +69,7 @@ impl Reply {
         }
     }
 
-    /// The texts of all leaves whose path ends so.
+    /// The texts of all XML leaves whose path has this suffix.
     pub(super) fn texts(&self, path: &str) -> Vec<&str> {
         let end = format!("/{path}");
         let fits = |leaf: &&(String, String)| leaf.0.ends_with(&end);
@@ -80,7 +80,7 @@ impl Reply {
             .collect()
     }
 
-    /// The text of the first leaf whose path ends so.
+    /// The text of the first XML leaf whose path has this suffix.
     pub(super) fn text(&self, path: &str) -> Option<&str> {
         self.texts(path).first().copied()
     }
@@ -210,7 +210,7 @@ impl World {
         self.catalog.update::<Cache>(id, change).await.unwrap();
     }
 
-    /// A group with two replicas that fails over, available.
+    /// Creates an available replication group with two replicas and automatic failover.
     pub(super) async fn group(&self, id: &str) {
         let more = "&NumCacheClusters=3&AutomaticFailoverEnabled=true&MultiAZEnabled=true";
         self.ok(&format!("{GROUP}{id}{more}")).await;

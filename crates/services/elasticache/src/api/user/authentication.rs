@@ -6,7 +6,7 @@ use crate::model::{TokenHash, User};
 
 const PASSWORDS_MAX: usize = 2;
 
-/// Gives a user the authentication that a request asks for. False where it says nothing.
+/// Gives a user the authentication that a request asks for. Returns false if the request specifies none.
 pub(super) async fn apply(context: &Context<'_>, id: &str, user: &mut User) -> Result<bool> {
     let Some(passwords) = read(context)? else {
         return Ok(false);
@@ -23,7 +23,7 @@ pub(super) async fn apply(context: &Context<'_>, id: &str, user: &mut User) -> R
     Ok(true)
 }
 
-/// The passwords that a request gives a user, which may be none. None where it says nothing.
+/// The request's passwords for a user: an empty list for no password, and `None` if it does not specify any.
 fn read(context: &Context<'_>) -> Result<Option<Vec<TokenHash>>> {
     let params = &context.params;
     let direct = context.params.texts("Passwords", "member");

@@ -5,7 +5,7 @@ use quorate_base::Revision;
 use crate::api::cache::Caches;
 use crate::model::{Auth, UserStatus};
 
-/// The status of a record that was written at `revision`, and that these user groups bring to their caches.
+/// The status of a user or user group written at `revision`: modifying until the engines that use these groups have loaded it.
 pub(super) fn status_at(caches: &Caches, groups: &[&str], revision: Revision) -> UserStatus {
     let uses = |auth: &Auth| matches!(auth, Auth::Users(own) if own.iter().any(|group| groups.contains(&group.as_str())));
     let caches = caches

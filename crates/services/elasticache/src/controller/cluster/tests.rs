@@ -18,11 +18,11 @@ struct Region {
     cache: Cache,
     /// Members whose engines are down.
     down: Vec<(u16, u16)>,
-    /// Bytes that members have of the replication stream; 0 where nothing is said.
+    /// Each member's replication offset; 0 by default.
     offsets: BTreeMap<(u16, u16), u64>,
     /// Replicas that consider their primary down.
     losing: Vec<(u16, u16)>,
-    /// Members that may lack something.
+    /// Members that may lack acknowledged writes.
     lacking: Vec<(u16, u16)>,
     /// How long the replicas have considered their primary down.
     lost_ms: u64,
@@ -95,7 +95,7 @@ impl Region {
         }
     }
 
-    /// Makes the next change that is due; what it was.
+    /// Applies the controller's next change, and returns its description.
     async fn step(&mut self) -> Option<String> {
         let catalog = Catalog::in_memory();
         let txn = Txn::new().insert("c", &self.cache);

@@ -9,7 +9,7 @@ pub(super) struct Region {
     pub(super) down: Vec<MemberNumber>,
     /// Whether the replicas have lost their primary, and no Sentinel watches.
     pub(super) headless: bool,
-    /// Whether the catalog's leader has had no renewal yet.
+    /// Whether the catalog's leader is new, and has received no lease renewal yet.
     pub(super) has_new_leader: bool,
 }
 

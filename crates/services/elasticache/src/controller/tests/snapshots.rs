@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// A region whose cache is to have the snapshot `s` taken, by an order or before it goes.
+/// A region whose cache is to have the snapshot `s` taken, on request or as its final snapshot.
 async fn with_snapshot(is_last: bool) -> Region {
     let region = Region::new(&fixture::cache(2)).await;
     region.settle().await;
@@ -26,7 +26,7 @@ async fn with_snapshot(is_last: bool) -> Region {
     region
 }
 
-/// Writes what the agent of the snapshot's taker would.
+/// Records a snapshot attempt's result, as the agent that took it would.
 async fn note_taken(region: &Region, attempts_left: bool) {
     let change = |snapshot: &mut Snapshot| {
         let taker = &snapshot.takers[&SHARD];

@@ -23,7 +23,7 @@ pub struct Parameter {
     pub description: &'static str,
 }
 
-/// A parameter that engines take while they run.
+/// A dynamic parameter, which applies to running engines.
 pub(super) const fn live(
     name: &'static str,
     default: &'static str,
@@ -43,7 +43,7 @@ pub(super) const fn live(
     }
 }
 
-/// A parameter that engines take when they start.
+/// A static parameter, which needs an engine restart.
 pub(super) const fn at_start(
     name: &'static str,
     default: &'static str,

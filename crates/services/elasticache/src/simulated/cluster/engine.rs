@@ -5,7 +5,7 @@ use quorate_engines::redis::{ClusterLead, ClusterNode, ClusterNodeId, SLOTS};
 use crate::decide::fixture;
 use crate::simulated::data::{Data, MEMBERS, number};
 
-/// Steps of the world, of 100 ms, without a word before an engine suspects another one.
+/// The number of 100 ms simulation steps without gossip after which an engine suspects another.
 const SILENCE_MAX: u64 = 15;
 /// Steps for which a primary that has started serves nobody: others may have replaced it.
 const REJOIN: u64 = 20;

@@ -1,4 +1,4 @@
-//! A shard of a cluster.
+//! A simulation of one shard in cluster mode.
 
 mod engine;
 mod region;

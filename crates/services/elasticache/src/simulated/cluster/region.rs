@@ -24,7 +24,7 @@ const SHARD: ShardNumber = ShardNumber(1);
 /// Most steps between two polls of an agent.
 const POLL_MAX: u64 = 4;
 
-/// A rule that the agents do not keep.
+/// A safety rule that the agents deliberately break, to show that the simulation detects it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::simulated) enum Broken {
     Nothing,
@@ -34,7 +34,7 @@ pub(in crate::simulated) enum Broken {
     Forgets,
 }
 
-/// An agent's notes of its member, and its host.
+/// A simulated agent's state for its member, and its host.
 #[derive(Debug, Clone, Default)]
 struct Agent {
     host: Host,
@@ -47,7 +47,7 @@ struct Agent {
     known_since: Option<u64>,
     promoted_at: Option<u64>,
     next_poll: u64,
-    /// The record, as it saw it last.
+    /// The agent's last view of the catalog record.
     seen: Topology,
     /// The agent's latest report, and when it was last heard.
     told: Option<MemberReport>,
@@ -114,8 +114,8 @@ impl Region {
         }
     }
 
-    /// Breaks something, but never the last copy of what was confirmed. A copy counts once its agent
-    /// has noticed it, and a replaced primary once it has heard of its successor.
+    /// Injects a random fault that spares the last copy of confirmed writes. A copy counts once its agent has noticed it, and a
+    /// replaced primary once it has heard of its successor.
     fn fault(&mut self) {
         let member = self.rng.random_range(0..MEMBERS);
         let reached = self.reached();

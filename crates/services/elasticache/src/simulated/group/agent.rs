@@ -11,7 +11,7 @@ use crate::simulated::data::{Data, number};
 use crate::simulated::host::Host;
 use crate::simulated::world::STEP_MS;
 
-/// An agent's notes of its member, and its host.
+/// A simulated agent's state for its member, and its host.
 #[derive(Debug, Clone)]
 pub(super) struct Agent {
     pub(super) host: Host,
@@ -33,7 +33,7 @@ pub(super) struct Agent {
     /// When something other than the agent last changed the engine's primary, and the record's epoch then.
     pub(super) moved: Option<(u64, Epoch)>,
     pub(super) next_poll: u64,
-    /// The record, as it saw it last.
+    /// The agent's last view of the catalog record.
     pub(super) seen: Cache,
     /// Where its node's Sentinel says that the primary is.
     pub(super) elected: Option<usize>,
@@ -80,7 +80,7 @@ impl Agent {
         }
     }
 
-    /// The engine is gone.
+    /// Records that the engine has exited; `in_order` means a clean shutdown.
     pub(super) fn note_end(&mut self, in_order: bool, now: u64) {
         self.marked_whole = in_order && self.is_whole;
         self.has_epoch = if self.marked_whole { self.has_epoch } else { 0 };
@@ -126,7 +126,7 @@ pub(super) fn at(member: usize) -> SocketAddr {
     fixture::at(number(member))
 }
 
-/// The member whose engine listens there.
+/// The member whose engine listens at this address.
 pub(super) fn member_at(address: SocketAddr) -> usize {
     let member = (0..).find(|member| at(*member) == address);
     member.expect("an address of this world")

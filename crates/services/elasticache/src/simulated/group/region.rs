@@ -23,7 +23,7 @@ const POLL_MAX: u64 = 5;
 /// How long a primary takes to restart, and be replaced.
 const QUIET: u64 = 50;
 
-/// A rule that the agents do not keep.
+/// A safety rule that the agents deliberately break, to show that the simulation detects it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::simulated) enum Broken {
     Nothing,
@@ -42,7 +42,7 @@ pub(in crate::simulated) struct Region {
     pub(super) sentinels: Vec<Sentinel>,
     pub(super) agents: Vec<Agent>,
     ledger: Ledger,
-    /// Until when nothing breaks or comes back.
+    /// The step until which no fault is injected or repaired.
     quiet_until: u64,
 }
 
@@ -107,8 +107,8 @@ impl Region {
         self.agents[one].host.has_power() && (one == other || (reached[one] && reached[other]))
     }
 
-    /// Breaks something, but never the last copy of what was confirmed. A replica that lost its primary counts as a copy once it
-    /// is promoted.
+    /// Injects a random fault that spares the last copy of confirmed writes. A replica that lost its primary counts as a copy
+    /// once it is promoted.
     fn fault(&mut self) {
         let member = self.rng.random_range(0..MEMBERS);
         let reached = self.reached();
@@ -147,7 +147,7 @@ impl Region {
         }
     }
 
-    /// Nothing of the member's host is left running.
+    /// Stops every process on the member's host.
     fn silence(&mut self, member: usize) {
         self.agents[member].told = None;
         self.agents[member].elected = None;
@@ -170,7 +170,7 @@ impl Region {
         }
     }
 
-    /// Whether no other server takes itself for the primary, nor any Sentinel another one.
+    /// Whether no other server acts as primary, and no Sentinel names another primary.
     fn leads_alone(&self, member: usize) -> bool {
         let leads = |data: &Data| data.runs && data.follows.is_none();
         let others = self.servers.iter().enumerate();
@@ -185,7 +185,7 @@ impl Region {
             })
     }
 
-    /// A user's `TestFailover`, which waits until every member that is there is well.
+    /// A user's `TestFailover`, which waits until every member that is reachable is healthy.
     fn ask_for_failover(&mut self) {
         let now = self.clock();
         let reports = self.reports();
@@ -228,7 +228,7 @@ impl Region {
         if self.servers[member].runs {
             self.servers[member].end(in_order);
             self.agents[member].note_end(in_order, self.now);
-            // Its agent notices that at once, and says so.
+            // The member's agent notices the engine's exit at once, and reports it.
             let epoch = self.shard().epoch;
             let agent = &mut self.agents[member];
             agent.next_poll = self.now;

@@ -26,7 +26,7 @@ const UNLINKED_MAX: u64 = 10 * DOWN_AFTER;
 struct Known {
     /// When it answered last.
     heard: u64,
-    /// When the server last reported the state below.
+    /// When the server last reported its replication state.
     told: u64,
     follows: Option<usize>,
     /// Since when the server has reported its current primary.
@@ -71,7 +71,7 @@ impl Sentinel {
     pub(super) fn start(&mut self) {
         self.runs = true;
         self.watch = None;
-        // One above the epochs in its configuration file.
+        // A restarted Sentinel's epoch is one above those in its configuration file.
         self.epoch = self.epoch.max(self.voted) + 1;
         self.voted = self.epoch;
     }
@@ -133,7 +133,7 @@ impl Watch {
         known.follows.is_none() && self.down_since.is_none() && now - known.told < 2 * INFO_PERIOD
     }
 
-    /// Takes in what a server says of itself.
+    /// Updates the Sentinel's view of a server from that server's status.
     fn ask(&mut self, member: usize, servers: &[Data], now: u64) {
         let known = &mut self.known[member];
         let data = &servers[member];
@@ -170,7 +170,7 @@ impl Watch {
         able.max_by_key(|member| (self.known[*member].offset, MEMBERS - member))
     }
 
-    /// Another server is the primary; all others are its replicas.
+    /// Switches the Sentinel's view to a new primary, with all other servers as its replicas.
     fn switch(&mut self, primary: usize, config_epoch: u64, now: u64) {
         self.config_epoch = config_epoch;
         self.failover = None;
@@ -189,7 +189,7 @@ impl Watch {
     }
 }
 
-/// One step of all Sentinels; tells of a promotion. `reached`: whose host others reach.
+/// Advances all Sentinels by one step, and describes any promotion. `reached` says which hosts are reachable.
 pub(super) fn step(
     all: &mut [Sentinel],
     servers: &mut [Data],
@@ -299,7 +299,7 @@ fn notice_down(watch: &mut Watch, now: u64) {
     watch.down_since = gone.then(|| watch.down_since.unwrap_or(now));
 }
 
-/// Tells replicas that follow another one for too long whom to follow.
+/// Repoints replicas that have followed the wrong primary for too long.
 fn correct(watch: &Watch, servers: &mut [Data], meets: &impl Fn(usize) -> bool, now: u64) {
     if !watch.looks_sane(now) {
         return;

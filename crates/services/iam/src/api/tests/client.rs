@@ -1,4 +1,4 @@
-//! Calls the gate as the front door does, after it has checked a signature.
+//! A test client that calls the authorization gate as the gateway does after verifying a signature.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::{AccessKeyRecord, Caller, Enforcement, Gate, IamService, StsService};
 pub(super) const EVERYTHING: &str = "arn:aws:iam::aws:policy/AdministratorAccess";
 type Members<'a> = &'a [(&'a str, &'a str)];
 
-/// The holder of one key.
+/// A test client with one access key.
 pub(super) struct Client {
     pub(super) gate: Arc<Gate>,
     pub(super) key: String,
@@ -130,7 +130,7 @@ impl Client {
         assert!(xml.contains(words), "{xml}");
     }
 
-    /// The holder of the key that a call returns.
+    /// Makes a call that issues an access key, and returns a client with that key.
     pub(super) async fn issue(&self, action: &str, members: Members<'_>) -> Client {
         let xml = self.ok(action, members).await;
         Client {

@@ -1,4 +1,4 @@
-//! IAM and STS behind the gate, on a catalog in memory. Sources: the IAM user guide, and `docs/reference/access.md`.
+//! IAM and STS with authorization, on a catalog in memory. Sources: the IAM user guide, and `docs/reference/access.md`.
 
 mod client;
 mod gate;

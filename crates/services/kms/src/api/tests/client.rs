@@ -1,4 +1,4 @@
-//! Calls the service as the front door does.
+//! A test client that calls the service as the gateway does.
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};

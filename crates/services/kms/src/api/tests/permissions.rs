@@ -96,7 +96,7 @@ fn a_named_grant_is_made_once_outlives_a_new_policy_and_ends_by_its_token() {
     asked["Policy"] = kms.ok("GetKeyPolicy", &asked)["Policy"].take();
     kms.ok("PutKeyPolicy", &asked);
     assert!(is_granted());
-    // The released form of a token.
+    // The grant token format of released versions.
     let token = format!(
         "{}.{}",
         key.rsplit('/').next().unwrap(),

@@ -15,7 +15,7 @@ use crate::blue_green::Side;
 
 const METHOD: &str = "rds.cutover";
 
-/// The timeout for the green side to catch up, while writes to a table are blocked.
+/// The timeout for a blue/green deployment's green side to catch up, while writes to a table are blocked.
 pub(super) const REACH_WITHIN: Duration = Duration::from_millis(500);
 /// How long an unused snapshot of a table is kept.
 const SNAPSHOT_TTL: Duration = Duration::from_secs(10);
@@ -25,7 +25,7 @@ const SNAPSHOT_TTL: Duration = Duration::from_secs(10);
 pub(super) enum Request {
     Position,
     ExcludeClients,
-    /// Waits for a barrier, up to `REACH_WITHIN`.
+    /// Waits until this log position is applied, for up to `REACH_WITHIN`.
     Reach(Position),
     /// Opens a snapshot of a table. The reply is a ticket for `Checksum`.
     Snapshot(TableSpec),

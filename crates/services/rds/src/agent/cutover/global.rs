@@ -19,8 +19,8 @@ use crate::clusters::model::{Cluster, ClusterFollowing, Demotion, Membership};
 use crate::clusters::records;
 use crate::global::{Copies, GlobalCluster, Transition, begin_rebuild, member_of, write};
 
-/// Between regions: the caller's membership, and from a primary the fingerprint of its master password.
-/// The answer is the position of the member there, if that can follow or be followed.
+/// The cross-region RPC that returns a global cluster member's log position, if it can replicate or be replicated from. The
+/// request has the caller's membership and, from a primary, its master password's fingerprint.
 const POSITION: &str = "rds.global-position";
 const STEP_EVERY: Duration = Duration::from_secs(1);
 const POLL_EVERY: Duration = Duration::from_millis(10);
@@ -81,7 +81,7 @@ fn has_other_values(view: &View, cluster: &Cluster) -> Result<bool, CatalogError
     Ok(source.and_then(|it| it.unrepeatable_at) > cluster.global.as_ref().map(|own| own.copied_at))
 }
 
-/// The records and the server of one step.
+/// The catalog records and the local writer, for one reconcile pass of a global cluster.
 struct Step<'a> {
     host: &'a AgentHost,
     server: &'a dyn Cutover,
@@ -90,7 +90,7 @@ struct Step<'a> {
     own: &'a Membership,
 }
 
-/// The state between steps.
+/// The state that a global cluster's writer task keeps between reconcile passes.
 #[derive(Default)]
 struct Memory {
     heartbeats: Heartbeats,
@@ -170,7 +170,7 @@ async fn step(
 }
 
 impl Step<'_> {
-    /// Changes the global cluster, unless its transition or the cluster's epoch is another by now.
+    /// Changes the global cluster, unless its transition or the cluster's epoch has changed meanwhile.
     async fn change(&self, edit: impl FnOnce(&mut GlobalCluster)) -> Result<(), StepError> {
         let view = self.host.catalog.view();
         let read = &self.global.record;
@@ -213,7 +213,8 @@ impl Step<'_> {
         wanted: &Position,
         within: Duration,
     ) -> Result<bool, StepError> {
-        // Counted from the first answer: a round trip may take longer than `within`, and the first question overtakes the log.
+        // Start the timeout at the first reply: a round trip may take longer than `within`, and the first request arrives before
+        // the replicated log.
         let mut began: Option<Instant> = None;
         while began.is_none_or(|at| at.elapsed() < within) {
             let Some(theirs) = self

@@ -10,7 +10,7 @@ const PENDING_MAX: usize = 3_600;
 
 #[derive(Default)]
 pub(super) struct Heartbeats {
-    /// The positions that are not reached yet, with the times at which they were asked for.
+    /// The primary's log positions that the secondary has not reached, each with the time when it was requested.
     pending: VecDeque<(UnixMillis, Position)>,
     /// The secondary has every commit from before this time.
     complete_until: Option<UnixMillis>,
@@ -20,7 +20,7 @@ pub(super) struct Heartbeats {
 }
 
 impl Heartbeats {
-    /// Begins a round with the primary's answer.
+    /// Starts a lag measurement with the primary's reported log position.
     pub(super) fn begin(&mut self, asked_at: UnixMillis, primary: Option<Position>) {
         self.has_moved = false;
         if let Some(position) = primary {
@@ -30,7 +30,7 @@ impl Heartbeats {
         }
     }
 
-    /// Notes the secondary's position. True if that is beyond all of the primary's.
+    /// Records the secondary's log position. True if it has reached every position that the primary reported.
     pub(super) fn pass(
         &mut self,
         server: &dyn Cutover,

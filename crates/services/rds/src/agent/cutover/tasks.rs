@@ -1,4 +1,5 @@
-//! One task for each duty of a writer on this node. A task ends when its duty or its writer changes.
+//! Runs one task for each local writer's part (duty) in a blue/green deployment or global cluster. A task ends when its duty or
+//! its writer changes.
 
 use std::sync::Arc;
 use std::time::Duration;

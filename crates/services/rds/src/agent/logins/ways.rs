@@ -10,7 +10,7 @@ use crate::clusters::multi_az;
 use crate::clusters::records::{endpoints, member_endpoint_id};
 use crate::model::Instance;
 
-/// Endpoints by their ids in the catalog.
+/// The endpoints through which clients can reach a member, by catalog id.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Ways {
     endpoints: Vec<(String, EndpointAddress)>,
@@ -56,8 +56,8 @@ impl Ways {
         cluster.settings.iam_authentication.then_some(ways)
     }
 
-    /// Hosts and ports that a client may have been told. `shared` is the address of the endpoints that have none of their own,
-    /// `names` what else leads to endpoints.
+    /// The hosts and ports that an IAM token may name. `shared` is the address of endpoints without their own, and `names` are
+    /// further host names of endpoints.
     pub(super) fn told(
         &self,
         region: &RegionName,

@@ -43,7 +43,7 @@ impl Member {
         Ok((server, config))
     }
 
-    /// A server of the later version, on a copy that nobody reaches.
+    /// A server of the upgrade's target version, on a copy that clients cannot reach.
     pub(crate) fn later_mysql(
         &self,
         instance: &Instance,
@@ -77,7 +77,7 @@ impl Member {
         ))
     }
 
-    /// The instance at the head of a line of replicas, whose password they all have; else the instance itself.
+    /// The instance at the root of a replication chain, whose password they all have; else the instance itself.
     fn first_source(&self, instance: &Instance) -> Result<Instance, StepError> {
         let mut first = instance.clone();
         while let Some(id) = &first.source {

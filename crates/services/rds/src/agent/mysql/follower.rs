@@ -1,5 +1,5 @@
 //! A MySQL or MariaDB that follows: an instance's standby, or the engine of a read replica. It follows its source's binary log by
-//! GTID, from where its seed ends (`mysql_seed`).
+//! GTID, from where its initial snapshot ends (`mysql_seed`).
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -21,7 +21,7 @@ use crate::decide::stream::STREAM_TIMEOUT;
 use crate::model::{EngineState, EventCategory, MemberReport, MemberState, Order, Takeover};
 use crate::offerings::Program;
 
-/// MariaDB's code for a place in the log that the source does not have, or not any more.
+/// MariaDB's error code for a binlog position that the source does not have, or has purged.
 const NOT_THERE: u32 = 1236;
 /// How long a promotion waits for what was received to be applied.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(600);
@@ -53,7 +53,7 @@ impl Member {
         }
     }
 
-    /// One round: follow the right source, with the right parameters, and say how far behind.
+    /// One supervision pass of a MySQL standby or replica: reconciles its source and parameters, and reports its lag.
     pub(super) async fn supervise_mysql_follower(
         &mut self,
         assignment: &Assignment,
@@ -129,7 +129,7 @@ impl Member {
             return Ok(Progress::Done);
         }
         keep_own_accounts(server, None).await?;
-        // After a failover the archive goes on in a standby's log.
+        // Retain the standby's unarchived binlogs: after a failover, archiving continues from them.
         keep_logs(server, self.archived_until()?).await?;
         if is_paused {
             self.stream.started();
@@ -162,7 +162,7 @@ impl Member {
         Ok(is_paused)
     }
 
-    /// Keeps a read replica's version and settings as its record says. True if that took a step which ends the round.
+    /// Reconciles a read replica's version and settings with its record. Returns true if that ends this supervision pass.
     async fn maintain_replica(
         &mut self,
         assignment: &Assignment,
@@ -183,7 +183,7 @@ impl Member {
         Ok(false)
     }
 
-    /// Why a follower's data is not its source's, if it is not.
+    /// The reason to rebuild a follower, if its data has diverged from its source's.
     async fn reason_to_renew(
         &self,
         assignment: &Assignment,
@@ -197,7 +197,7 @@ impl Member {
         Ok(is_suspect.then_some("the log that it applied does not give the primary's data"))
     }
 
-    /// Has a follower without a stream reconnect, or begin anew where that cannot help.
+    /// Reconnects a follower that has no replication stream, or rebuilds it if reconnecting cannot help.
     async fn keep_receiving(
         &mut self,
         assignment: &Assignment,
@@ -291,7 +291,7 @@ impl Member {
         Ok(true)
     }
 
-    /// Has a follower begin anew that cannot go on from where it is. Its copy stays until the source has given another.
+    /// Rebuilds a follower that cannot replicate from its current position. Its data stays until a new copy has arrived.
     pub(super) async fn watch_mysql_stream(
         &mut self,
         assignment: &Assignment,
@@ -346,7 +346,7 @@ impl Member {
             engine.follows = None;
         }
         self.sync = SyncWatch::default();
-        // Accounts came with the copy.
+        // The SQL accounts were replicated from the source, so none need creating.
         self.bootstrapped = true;
         Ok(self.mark(assignment, &facts.own, MemberRole::Primary)?)
     }

@@ -11,7 +11,7 @@ use crate::agent::versions::{choose, polled_at};
 use crate::offerings::Program;
 
 impl AgentHost {
-    /// MySQL's or MariaDB's programs for data that this version ran, with the account and the guard that they run under.
+    /// The MySQL or MariaDB installation that can run this version's data, with its OS user and supervisor program (guard).
     pub fn mysql(&self, engine_version: &str) -> Result<MysqlHost, StepError> {
         let installs = self.installs();
         let program = Program::of_version(engine_version);

@@ -76,7 +76,7 @@ impl Member {
                 replicates: follows.is_some(),
                 pair: self.pair(assignment, start)?,
             },
-            // The first round sets this again, with the accounts that may still write.
+            // The first supervision pass sets read-only mode again, with the accounts that may still write.
             reads_only: self.data.reads_only(),
             aurora: None,
             token_desk: self.host.token_desk(&self.resource_id),
@@ -99,7 +99,7 @@ impl Member {
         Ok(engine)
     }
 
-    /// The server's role beside a standby, or as one.
+    /// The server's role in semi-synchronous replication.
     fn pair(&self, assignment: &Assignment, start: &Start) -> Result<Pair, EngineError> {
         let instance = assignment.instance();
         let topology = &instance.topology;
@@ -183,7 +183,7 @@ impl Member {
         Ok(Progress::Steady)
     }
 
-    /// Removes binary logs that nobody needs before their hour is over, if they exceed the free storage.
+    /// Removes binary logs that nobody needs before their one-hour retention ends, if they exceed the free storage.
     async fn fit_binary_logs(
         &mut self,
         assignment: &Assignment,
@@ -240,7 +240,7 @@ impl Member {
         Ok(true)
     }
 
-    /// Tells users of statements after which their copies differ, once for each kind while the server runs.
+    /// Tells users of statements that make replicas diverge, once for each kind while the server runs.
     async fn tell_caveats(
         &mut self,
         assignment: &Assignment,

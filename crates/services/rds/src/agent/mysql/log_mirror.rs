@@ -1,6 +1,6 @@
 //! A standby of MySQL or MariaDB mirrors its primary's binary log while users read that, and leads with it after a failover.
 //!
-//! The mirror never decides whether a standby is promoted: where it cannot be used, the standby leads with its own log.
+//! The mirrored binlog never decides whether a standby is promoted: where it cannot be used, the standby leads with its own log.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -29,10 +29,10 @@ const SIZES_METHOD: &str = "rds.binlog-sizes";
 const RANGE_METHOD: &str = "rds.binlog-range";
 const PULL_EVERY: Duration = Duration::from_millis(500);
 const ANSWER_MAX: Duration = Duration::from_secs(30);
-/// The free disk space that a mirror leaves for the standby's data.
+/// The free disk space that binlog mirroring leaves for the standby's data.
 const SPACE_BYTES_MIN: u64 = 512 << 20;
 
-/// The primary whose log is asked for.
+/// The primary whose binlog a standby mirrors.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Primary {
     resource_id: String,
@@ -40,17 +40,17 @@ struct Primary {
     epoch: Epoch,
 }
 
-/// The tasks that fill or remove a member's mirror.
+/// The tasks that fill or remove a standby's mirror of its primary's binlog.
 #[derive(Default)]
 pub(crate) struct Mirroring {
     pull: Option<Pull>,
-    /// The task that removes a mirror's folder that is no longer needed.
+    /// The task that removes a binlog mirror's folder that is no longer needed.
     removal: Option<JoinHandle<()>>,
-    /// Whether the last promotion kept the positions in the log.
+    /// Whether the last promotion preserved the old primary's binlog positions.
     pub(crate) has_taken_over: bool,
 }
 
-/// The task that keeps a mirror up to date. It ends when this is dropped.
+/// The task that keeps a standby's mirror of its primary's binlog up to date. It ends when this is dropped.
 struct Pull {
     primary: Primary,
     /// Whether the task's first round has finished, successfully or not.
@@ -59,7 +59,7 @@ struct Pull {
     task: JoinHandle<LogMirror>,
 }
 
-/// Answers the standbys of this node's primaries.
+/// Registers the RPC with which standbys fetch the binlogs of this node's primaries.
 pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
     let own = host.clone();
     router.on(SIZES_METHOD, move |_: Requester, primary: Primary| {
@@ -117,7 +117,7 @@ impl Member {
         Ok(true)
     }
 
-    /// Ends the mirroring, and has its files removed in the background. True once they are gone.
+    /// Ends binlog mirroring, and has its files removed in the background. True once they are gone.
     pub(super) async fn drop_mirror(&mut self) -> Result<bool, StepError> {
         if let Some(pull) = self.mirroring.pull.take() {
             pull.end().await;
@@ -141,7 +141,7 @@ impl Member {
         Ok(false)
     }
 
-    /// The mirror of a standby that has applied all that it received; none where it has none that fits.
+    /// Completes the binlog mirror of a standby that has applied all that it received. None if it has no usable mirror.
     pub(super) async fn complete_mirror(
         &mut self,
         assignment: &Assignment,
@@ -153,7 +153,8 @@ impl Member {
         completed.map_err(warn).ok()
     }
 
-    /// Ends the server, and gives it the mirror as its log. It is then started and promoted as after a crash.
+    /// Stops the standby's server, and installs the mirror of the primary's binlog as its own. It is then started and promoted as
+    /// after a crash.
     pub(super) async fn take_mirror_over(
         &mut self,
         assignment: &Assignment,
@@ -190,7 +191,7 @@ impl Pull {
         }
     }
 
-    /// Stops the task, and returns the mirror once nothing writes to it any more.
+    /// Stops the task, and returns the binlog mirror once nothing writes to it any more.
     async fn end(self) -> LogMirror {
         drop(self.stop);
         self.task.await.expect("mirroring does not panic")

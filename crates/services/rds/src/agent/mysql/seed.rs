@@ -13,8 +13,8 @@ use crate::model::{Restore, Snapshot, SnapshotStatus, resource_id};
 use crate::offerings::major_of;
 
 impl Member {
-    /// Restores the source's snapshot, once that is in the archive. A copy that is there stays until then, and its engine may run
-    /// on it.
+    /// Restores the source's snapshot, once that is in the archive. Any existing copy stays until then, and its engine may run on
+    /// it.
     pub(super) async fn seed(
         &mut self,
         assignment: &Assignment,
@@ -83,7 +83,7 @@ impl Member {
         }
     }
 
-    /// The identity of a seed: a replica, or one incarnation of a standby.
+    /// The name of the follower that an initial snapshot (seed) is for: a read replica, or one incarnation of a standby.
     fn seeded(&self, assignment: &Assignment) -> String {
         let copy = assignment.instance().copy_name(&self.host.config.node);
         copy.filter(|_| assignment.instance().source.is_none())
@@ -131,7 +131,7 @@ impl Member {
     async fn end_seed(&self, id: &str) -> Result<(), StepError> {
         let ended = retry(|| async {
             let seed = self.host.catalog.read::<Snapshot>(id).await?;
-            // The controller removes the seeds of past incarnations.
+            // The controller removes the initial snapshots (seeds) of past incarnations.
             let Some(seed) = seed.filter(|s| s.record.status != SnapshotStatus::Deleting) else {
                 return Ok(());
             };

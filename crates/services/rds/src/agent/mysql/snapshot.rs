@@ -1,4 +1,4 @@
-//! A MySQL's or MariaDB's part in a snapshot. It is paused where that is brief, or where it has no other way.
+//! Copies a MySQL or MariaDB server's data for a snapshot. The server is paused if that is brief, or if no online method exists.
 
 use std::sync::Arc;
 

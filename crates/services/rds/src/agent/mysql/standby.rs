@@ -13,7 +13,7 @@ use crate::agent::sync::Seen;
 use crate::model::Order;
 
 impl Member {
-    /// Polls the standby, and takes the step that is due. True when one was taken.
+    /// Polls the standby, and takes the next step of synchronous replication. Returns whether it took one.
     pub(crate) async fn keep_mysql_in_step(
         &mut self,
         assignment: &Assignment,

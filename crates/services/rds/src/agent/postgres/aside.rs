@@ -12,7 +12,7 @@ use crate::model::{Instance, MajorUpgrade};
 use crate::parameters::host_memory_bytes;
 
 impl Member {
-    /// A server that nobody is told of, for the copy that lies at `place`; and that copy's control file.
+    /// A private server for the data in the folder `place`, and that data's control file.
     pub(crate) async fn aside_postgres(
         &self,
         assignment: &Assignment,
@@ -33,7 +33,7 @@ impl Member {
         Ok((server, config, control))
     }
 
-    /// The configuration of the later version's server while nobody reaches it.
+    /// The configuration of the upgrade's target server, while clients cannot reach it.
     pub(crate) fn later_postgres(
         &self,
         instance: &Instance,

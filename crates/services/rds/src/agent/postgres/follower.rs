@@ -21,7 +21,7 @@ use crate::decide::stream::{FreshCopy, StreamFacts, StreamStep, decide_stream};
 use crate::model::{EngineState, MemberReport, MemberState, Role, Takeover};
 
 impl Member {
-    /// One round: follow the right upstream, with the right parameters, and say how far behind.
+    /// One supervision pass of a PostgreSQL standby or replica: reconciles its upstream and parameters, and reports its lag.
     pub(super) async fn supervise_postgres_follower(
         &mut self,
         assignment: &Assignment,
@@ -120,7 +120,7 @@ impl Member {
         Ok(server.falls_short(&floors).await?)
     }
 
-    /// A read replica's own instance: open its endpoint, take in its parameters, restart on order.
+    /// Reconciles a read replica: opens its endpoint, applies its parameters, and reboots it on request.
     async fn keep_replica(
         &mut self,
         assignment: &Assignment,
@@ -130,7 +130,7 @@ impl Member {
         Ok(done || self.keep_parameters(assignment, server).await?)
     }
 
-    /// A standby takes static parameters in when its primary runs with them.
+    /// Applies static parameters to a standby once its primary runs with them.
     async fn keep_standby_parameters(
         &mut self,
         assignment: &Assignment,
@@ -146,7 +146,7 @@ impl Member {
         Ok(false)
     }
 
-    /// Has a follower that gets no stream copied afresh, beside what it has. An engine that runs goes on meanwhile.
+    /// Starts a fresh base backup for a follower that gets no WAL stream. Its current data and engine stay in use meanwhile.
     pub(crate) async fn watch_stream(
         &mut self,
         assignment: &Assignment,
@@ -200,7 +200,7 @@ impl Member {
         self.tries.failed(error);
     }
 
-    /// Has a fresh copy made while no engine runs, and takes it once it is whole.
+    /// Copies the upstream's data while no engine runs, and switches to the copy once it is complete.
     pub(crate) async fn copy_from(
         &mut self,
         assignment: &Assignment,
@@ -276,7 +276,7 @@ impl Member {
         engine.leads = true;
         self.discard_fresh()?;
         self.sync = SyncWatch::default();
-        // Roles came with the copy.
+        // The SQL roles were replicated from the source, so none need creating.
         self.bootstrapped = true;
         Ok(self.mark(assignment, &facts.own, MemberRole::Primary)?)
     }

@@ -24,7 +24,7 @@ use crate::model::Instance;
 const REST_MIN: Duration = Duration::from_secs(3);
 const REST_MAX: Duration = Duration::from_secs(60);
 
-/// A fresh copy that is being made, or is whole. Ends when it is dropped.
+/// A background base backup that is to replace a follower's data. It is cancelled when dropped.
 pub(crate) struct Growing {
     lineage: Lineage,
     paths: MemberPaths,
@@ -38,7 +38,7 @@ impl Drop for Growing {
     }
 }
 
-/// The outcome of the copies that were tried while the engine runs.
+/// The backoff state of attempts to recopy a follower while its engine runs.
 #[derive(Debug, Default)]
 pub(crate) struct Tries {
     pause: Duration,
@@ -64,7 +64,7 @@ impl Tries {
 }
 
 impl Member {
-    /// How far a fresh copy of this lineage is. One of another lineage is given up.
+    /// The progress of the fresh copy from this upstream and epoch (lineage). A copy from another one is discarded.
     pub(crate) async fn fresh_copy(
         &mut self,
         lineage: Option<&Lineage>,
@@ -109,7 +109,7 @@ impl Member {
         }
         let tools = PostgresTools::new(self.host.postgres(version)?, paths.clone());
         let grown = self.grown.clone();
-        // A copy beside a running engine is no step of the driver, and has no permit yet.
+        // A copy made while the engine runs is outside the driver's steps, so it needs its own permit for heavy work.
         let turn = self
             .turn
             .is_none()

@@ -8,7 +8,7 @@ use crate::agent::versions::{choose, polled_at};
 use crate::offerings::Program;
 
 impl AgentHost {
-    /// PostgreSQL's programs for data that this version ran, with the account and the guard that they run under.
+    /// The PostgreSQL installation that can run this version's data, with its OS user and supervisor program (guard).
     pub fn postgres(&self, engine_version: &str) -> Result<PostgresHost, StepError> {
         let installs = self.installs();
         let install = choose(

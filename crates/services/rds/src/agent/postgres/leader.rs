@@ -24,7 +24,7 @@ use crate::model::{EventCategory, Order};
 use crate::parameters::host_memory_bytes;
 
 impl Member {
-    /// The rest of a round of a PostgreSQL that leads.
+    /// The PostgreSQL-specific part of a primary's supervision pass.
     pub(crate) async fn keep_postgres(
         &mut self,
         assignment: &Assignment,
@@ -62,7 +62,8 @@ impl Member {
         Ok(Progress::Steady)
     }
 
-    /// Takes a new class or version by a restart where a hand-over would lose something. True when that was ordered.
+    /// Applies a new class or version by an in-place restart, if a switchover would lose unreplicated state. Returns whether it
+    /// ordered the restart.
     ///
     /// This comes before the renewed standby is declared in sync, which is what the hand-over waits for.
     pub(crate) async fn renews_in_place(
@@ -107,7 +108,7 @@ impl Member {
         Ok(bootstrap(server, &want).await?)
     }
 
-    /// The slots that this instance's followers need, and its archive.
+    /// The replication slots that this instance's followers and its WAL archiver need.
     pub(crate) fn wanted_slots(&self, assignment: &Assignment) -> BTreeSet<String> {
         let instance = assignment.instance();
         let archives = self.host.archive.is_some() && is_archived(instance);
@@ -183,7 +184,7 @@ impl Member {
         Ok(())
     }
 
-    /// Polls a PostgreSQL's standby and takes the step that is due. True when one was taken.
+    /// Polls a PostgreSQL's standby, and takes the next step of synchronous replication. Returns whether it took one.
     pub(crate) async fn keep_postgres_in_step(
         &mut self,
         assignment: &Assignment,
@@ -202,7 +203,7 @@ impl Member {
 /// How long a server may take to read its configuration again.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Makes the slots that are missing and drops those that nobody follows through any more.
+/// Creates missing replication slots, and drops those that no follower uses any more.
 pub(crate) async fn keep_slots(
     admin: &tokio_postgres::Client,
     wanted: &BTreeSet<String>,

@@ -12,7 +12,8 @@ use crate::agent::host::AgentHost;
 use crate::agent::member::Member;
 use crate::model::{EventCategory, Instance};
 
-/// Names the primary of one epoch. Replicas and restored instances get its record with their data, and must not use it.
+/// Identifies the primary and epoch that recorded the logical slots. Replicas and restored instances inherit that record with
+/// their data, and must not use it.
 fn author(instance: &Instance, epoch: Epoch) -> String {
     format!("{} at epoch {}", instance.resource_id, epoch.0)
 }
@@ -51,7 +52,7 @@ impl Member {
     }
 }
 
-/// Gives a promoted server the slots of the primary before it, and names those that are lost in events.
+/// Gives a promoted server the former primary's logical replication slots, and names those that are lost in events.
 pub(super) async fn restore_logical_slots(
     host: &AgentHost,
     assignment: &Assignment,

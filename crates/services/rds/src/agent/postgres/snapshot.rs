@@ -24,7 +24,7 @@ use crate::packs::Packing;
 pub(super) struct PostgresSource {
     tools: PostgresTools,
     upstream: Upstream,
-    /// The primary's data folder, whose size is told.
+    /// The primary's data folder, whose size is reported.
     data: PathBuf,
     /// The pipe that the copy goes through, with its end for reading; none where it goes into a file first.
     pipe: Option<(BackupPipe, File)>,
@@ -106,8 +106,8 @@ impl Attempt {
     }
 }
 
-/// The standby to copy instead of the primary, which has enough to do: one that has applied all of the log that is archived,
-/// since what is archived later goes on from the copy.
+/// The standby to back up instead of the busy primary. It must have applied all archived WAL, because later WAL is replayed on
+/// top of the backup.
 async fn copied_standby(
     assignment: &Assignment,
     server: &RunningPostgres,

@@ -34,7 +34,7 @@ impl Backups {
         bases_of(snapshots, &cluster.resource_id)
     }
 
-    /// The stretches of time to which a cluster can be restored, oldest first.
+    /// The PITR windows to which a cluster can be restored, oldest first.
     pub(super) fn restorable(&self, cluster: &Cluster, now: UnixMillis) -> Vec<Restorable> {
         let backup = self.of(cluster).map(|backup| &backup.record);
         restorable_to(cluster, backup, &self.snapshots, now)

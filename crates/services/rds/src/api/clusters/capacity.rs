@@ -9,7 +9,7 @@ use crate::api::{Context, RdsError, Result};
 use crate::model::Host;
 use crate::offerings::{Program, program_version};
 
-/// Zones that a volume lies in.
+/// The number of zones that an Aurora volume spans.
 const ZONES: usize = 3;
 
 /// Checks that some host can mount a volume and run the engine, in the zone asked for when there is one. A region whose

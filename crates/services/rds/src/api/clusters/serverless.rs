@@ -11,7 +11,7 @@ const NAME: &str = "ServerlessV2ScalingConfiguration";
 const ACUS_MAX: f64 = 256.0;
 const PAUSE_AFTER_S: std::ops::RangeInclusive<i64> = 300..=86_400;
 
-/// Takes the bounds that a request names into the settings.
+/// Applies the request's serverless capacity range to the settings.
 pub(super) async fn change(context: &Context<'_>, settings: &mut ClusterSettings) -> Result<()> {
     let params = &context.params;
     let old = settings.scaling;
@@ -79,7 +79,7 @@ pub(crate) async fn check_nodes(context: &Context<'_>, settings: &ClusterSetting
     Ok(())
 }
 
-/// Refuses the class `db.serverless` in a cluster without bounds.
+/// Refuses the class `db.serverless` in a cluster without a serverless capacity range.
 pub(super) fn check_class(params: &Params<'_>, settings: &ClusterSettings) -> Result<()> {
     if params.text("DBInstanceClass") == Some(SERVERLESS_CLASS) && settings.scaling.is_none() {
         return Err(RdsError::InvalidClusterState(String::from(
@@ -99,7 +99,7 @@ pub(super) fn shape(scaling: Scaling) -> Element {
         )
 }
 
-/// The bounds that every version of Aurora allows.
+/// The serverless capacity range that every version of Aurora allows.
 pub(crate) fn support() -> Element {
     Element::new("ServerlessV2FeaturesSupport")
         .field("MinCapacity", 0)

@@ -150,7 +150,7 @@ impl Engines {
             })
     }
 
-    /// The version that runs for one that no host has, where the region allows that.
+    /// The installed version that substitutes for a missing one, if the region allows that.
     pub(crate) fn substitute(&self, engine: ApiEngine, asked: &str) -> Option<&str> {
         if !self.takes_nearest || self.preferred(engine, Some(asked)).is_some() {
             return None;
@@ -161,7 +161,7 @@ impl Engines {
         )
     }
 
-    /// The version that users are told in place of the one that their request was resolved to.
+    /// The version to report to users, if a different installed version substitutes for the requested one.
     pub(crate) fn told(
         &self,
         engine: ApiEngine,
@@ -184,7 +184,7 @@ impl Engines {
             .chain(asked.filter(|asked| self.substitute(engine, asked).is_some()))
     }
 
-    /// The family of the engine that runs for this one.
+    /// The parameter group family of the installed engine that runs in place of this family.
     pub(crate) fn running_family(&self, family: &str) -> String {
         let substituted = split_family(family).and_then(|(engine, major)| {
             Some(family_of(engine.name(), self.substitute(engine, major)?))

@@ -126,7 +126,7 @@ fn element(
     id: &str,
     mut global: GlobalCluster,
 ) -> Result<Element> {
-    // This region knows its own member better than a home region that is out of reach.
+    // Prefer local state for this region's cluster: the primary's (home) region may be unreachable, and its record stale.
     let local = member_of(context.catalog().view(), id)?.map(|it| it.record);
     global
         .members

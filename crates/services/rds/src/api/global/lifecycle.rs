@@ -164,7 +164,7 @@ pub(super) fn require_settled(global: &GlobalCluster) -> Result<()> {
     }
 }
 
-/// Changes the request's global cluster in its home region.
+/// Changes the request's global cluster in the primary's (home) region, which owns the record.
 pub(super) async fn change(
     context: &Context<'_>,
     edit: impl Fn(&mut GlobalCluster) -> Result<()>,
@@ -206,7 +206,7 @@ Ok(())
 }).await
 }
 
-/// The tags after the edit, if there is one.
+/// Applies the edit, if any, to a global cluster's tags, and returns them.
 pub(crate) async fn edit_tags(
     context: &Context<'_>,
     name: &str,

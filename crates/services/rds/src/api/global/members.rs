@@ -216,7 +216,7 @@ pub(crate) async fn remove(context: &Context<'_>) -> Reply {
         ));
     };
     match change(context, |global| strike(global, &region)).await {
-        // A secondary must be able to detach while its primary's region is lost. The home region learns of that when it is back.
+        // A secondary must be able to detach while its primary's region is lost. That region learns of that when it is back.
         Err(RdsError::Catalog(_)) if region == context.region.name && region != read.home => {
             retry(|| async {
                 let Some(stored) = member_of(context.catalog().current_view().await?, &id)? else {

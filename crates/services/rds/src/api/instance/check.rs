@@ -1,4 +1,4 @@
-//! Single values of an instance: their rules, and AWS's sentences for values that break them.
+//! Validation of an instance's single parameter values, with AWS's error messages.
 
 use quorate_base::ZoneName;
 use quorate_wire::query::Params;

@@ -216,7 +216,7 @@ async fn version(
     Ok((resolved, told))
 }
 
-/// Where a new instance may stand.
+/// A new instance's placement: subnet group, Multi-AZ and zone.
 struct Place {
     subnet_group: String,
     multi_az: bool,
@@ -250,7 +250,7 @@ async fn place(context: &Context<'_>, engines: &Engines, engine_version: &str) -
 pub(crate) struct Master {
     pub(crate) username: String,
     pub(crate) verifier: PasswordVerifier,
-    /// The password, where RDS makes it.
+    /// The master password's secret, if RDS manages it.
     pub(crate) secret: Option<NewSecret>,
 }
 

@@ -66,7 +66,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     }))
 }
 
-/// An instance of its own, or a member of a cluster.
+/// A standalone DB instance or a cluster's member, for describing it.
 struct InstanceView<'f> {
     id: &'f str,
     record: Cow<'f, Instance>,

@@ -253,13 +253,13 @@ impl Fleet {
         )
     }
 
-    /// The fleet with one cluster in the state that has just been written.
+    /// This snapshot of instances and clusters, updated with a cluster record that has just been written.
     pub(crate) fn with_cluster(mut self, id: &str, record: Cluster) -> Fleet {
         Arc::make_mut(&mut self.clusters).overlay(id, record);
         self
     }
 
-    /// The fleet with one instance in the state that has just been written.
+    /// This snapshot of instances and clusters, updated with an instance record that has just been written.
     pub(crate) fn with(mut self, id: &str, record: Instance) -> Fleet {
         Arc::make_mut(&mut self.instances).overlay(id, record);
         self

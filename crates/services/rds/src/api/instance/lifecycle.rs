@@ -11,7 +11,7 @@ use crate::api::members::INSTANCES;
 use crate::api::{Context, RdsError, Reply, Result, recorded, refused, snapshot};
 use crate::model::{Desired, Instance, Order, Status};
 
-/// The retention of a promoted replica that asks for none.
+/// The default backup retention of a promoted replica.
 const RETENTION_DAYS_PROMOTED: u32 = 1;
 
 /// `RebootDBInstance`.
@@ -142,7 +142,7 @@ pub(crate) fn takes_changes(status: Status) -> bool {
     )
 }
 
-/// Refuses instances with something under way.
+/// Refuses an instance that has an operation in progress.
 pub(crate) fn require_available(stored: &Stored<Instance>) -> Result<()> {
     if stored.record.status == Status::Available {
         return Ok(());
@@ -153,7 +153,7 @@ pub(crate) fn require_available(stored: &Stored<Instance>) -> Result<()> {
     )))
 }
 
-/// Reads the instance that the request names, writes what `decide` makes of it, and describes it.
+/// Reads the instance that the request names, applies `decide`, commits the result and describes it.
 pub(crate) async fn change(
     context: &Context<'_>,
     decide: impl Fn(&Fleet, &Stored<Instance>) -> Result<Instance> + Sync,
@@ -168,7 +168,7 @@ pub(crate) async fn change(
     .await
 }
 
-/// Writes what becomes of an instance, with what `txn` has, and describes it.
+/// Commits an instance's changed record together with `txn`, and describes it.
 pub(super) async fn write(
     context: &Context<'_>,
     fleet: Fleet,

@@ -221,7 +221,7 @@ fn wait<T: Clone + PartialEq>(pending: &mut Option<T>, asked: Option<&T>, in_for
     }
 }
 
-/// The size after a growth from `now` that was asked for: by a tenth at least, as AWS rounds up what is less.
+/// The storage size after a requested increase from `now`. As at AWS, an increase below 10% is rounded up.
 fn grown(now: u32, asked: u32) -> Result<u32> {
     if asked < now {
         return refused(format!(

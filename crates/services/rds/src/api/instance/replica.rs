@@ -153,13 +153,13 @@ async fn settings(context: &Context<'_>, source: &Instance) -> Result<Settings> 
     Ok(settings)
 }
 
-/// The settings of an instance that begins with what another one has: those of that one, with what the request overrides.
+/// The settings of a replica or restored instance: its source's, with the request's overrides.
 pub(crate) async fn derived_settings(context: &Context<'_>, source: &Settings) -> Result<Settings> {
     context.require_key(&source.recorded)?;
     let params = &context.params;
     let mut settings = Settings {
         master_secret: None,
-        // Of the request parameters that no table sets, only the key is inherited.
+        // Of the stored-only settings outside the parameter tables, only the KMS key is inherited.
         recorded: Recorded {
             key: source.recorded.key.clone(),
             others: source.recorded.others.clone(),

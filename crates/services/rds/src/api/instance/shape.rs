@@ -215,7 +215,7 @@ fn with_memberships(
 
 fn pending_values(instance: &Instance) -> Element {
     let pending = &instance.pending;
-    // Another major version is pending until the data is of it.
+    // A major version is shown as pending until the data has been upgraded.
     let upgrade = instance.upgrade.as_ref();
     let version = pending.version_asked.as_ref();
     let version = version.or(pending.engine_version.as_ref());

@@ -24,8 +24,7 @@ pub(crate) struct Target {
     pub(crate) told: Option<String>,
 }
 
-/// The version that a request means: one that a host has, newer than the present one. That comes with what users are told in its
-/// place.
+/// Resolves an upgrade's target: an installed version newer than the present one, with the version to report to users.
 pub(crate) fn target(
     engines: &Engines,
     engine_name: &str,
@@ -49,7 +48,8 @@ pub(crate) fn target(
             .into_iter()
             .flat_map(|engine| engines.versions(engine))
     };
-    // Only a major upgrade may resolve to a stand-in. A minor upgrade needs exactly that version on some host.
+    // Only a major upgrade may resolve to a substitute for the requested version. A minor upgrade needs exactly that version on
+    // some host.
     let is_match = |version: &&str| is_major && matches_version(version, asked);
     let found = present().find(|version| *version == asked);
     let found = found

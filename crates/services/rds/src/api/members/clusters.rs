@@ -21,19 +21,19 @@ const INSTANCE_ACTIONS: &[(char, &str)] = &[
     ('C', "CreateDBInstance"), ('M', "ModifyDBInstance"), ('D', "DeleteDBInstance"), ('B', "RebootDBInstance"),
 ];
 
-/// Aurora's clusters.
+/// The request parameters of Aurora clusters.
 pub static AURORA_CLUSTERS: Table = Table::new(
     "Aurora DB clusters",
     ACTIONS,
     &[AURORA, CLUSTERS, shared::ROWS],
 );
-/// Multi-AZ DB clusters.
+/// The request parameters of Multi-AZ DB clusters.
 pub static MULTI_AZ_CLUSTERS: Table = Table::new(
     "Multi-AZ DB clusters",
     ACTIONS,
     &[MULTI_AZ, instances::OF_ENGINE, CLUSTERS, shared::ROWS],
 );
-/// The DB instances of Aurora's clusters.
+/// The request parameters of Aurora clusters' DB instances.
 pub static AURORA_INSTANCES: Table = Table::new(
     "DB instances of an Aurora DB cluster",
     INSTANCE_ACTIONS,
@@ -69,7 +69,7 @@ const CLUSTERS: &[Row] = &[
     refused(&["EnableInternetAccessGateway", "WithExpressConfiguration"], SETS, "clients connect through the region's gateways, so leave it out"),
     refused(&["EnableLimitlessDatabase"], "CM", "a cluster has one writer, so leave it out"),
     refused(&["EnableLocalWriteForwarding"], "CM", "send writes to the cluster's endpoint"),
-    // Endpoints are reached in one way, and no cluster is shared with the account.
+    // These have no effect: there is only one kind of networking, and no cluster is shared from another account.
     moot(&["EnableVPCNetworking", "IncludeShared"], "CMSPL"),
     only("EngineMode", SETS, &["provisioned"], "Serverless v2 runs in that mode too").shown(),
     acted(&["NewDBClusterIdentifier"], "M"),
@@ -117,7 +117,7 @@ const MULTI_AZ: &[Row] = &[
     refused(&["ServerlessV2ScalingConfiguration"], SETS, "only Aurora has Serverless, so choose an instance class"),
 ];
 
-/// Rows that refuse the settings of the cluster, with AWS's sentences.
+/// Declares cluster-level request parameters that are refused on a cluster's instance, with AWS's messages.
 macro_rules! of_the_cluster {
     ($($names:literal => $what:literal,)*) => {&[$(
         refused($names, "C", concat!("The requested DB Instance will be a member of a DB Cluster. Set ", $what, " for the DB Cluster.")),
@@ -144,7 +144,7 @@ const AURORA_INSTANCE: &[Row] = &[
     refused(&["AllocatedStorage", "Iops", "MaxAllocatedStorage", "StorageThroughput"], "CM", GROWS),
     flag("AutoMinorVersionUpgrade", "CM").or("true").recorded(),
     flag("CopyTagsToSnapshot", "CM").inherited().recorded(),
-    // The cluster has the version, the secret, the snapshots and the backups.
+    // These have no effect on a cluster's instance: version, secret, snapshots and backups belong to the cluster.
     moot(&[
         "AllowMajorVersionUpgrade", "DeleteAutomatedBackups", "EngineLifecycleSupport", "MasterUserSecretKmsKeyId",
         "SkipFinalSnapshot", "TagSpecifications",

@@ -1,5 +1,5 @@
-//! Which field of a record holds which request parameter. A parameter that is only stored needs no line here: it is kept among
-//! the record's others.
+//! Which field of a record holds which request parameter. A parameter that is only stored needs no line here: it is kept in the
+//! record's `others` field.
 
 use quorate_wire::holder;
 

@@ -13,7 +13,7 @@ const ACTIONS: &[(char, &str)] = &[
     ('O', "PromoteReadReplica"), ('B', "RebootDBInstance"), ('A', "StartDBInstance"), ('Z', "StopDBInstance"),
 ];
 
-/// DB instances that belong to no cluster.
+/// The request parameters of standalone DB instances.
 pub static INSTANCES: Table = Table::new("DB instances", ACTIONS, &[ROWS, OF_ENGINE, shared::ROWS]);
 
 #[rustfmt::skip]
@@ -62,7 +62,7 @@ pub(super) const ROWS: &[Row] = &[
     refused(&["UpgradeStorageConfig"], "R", "there is one configuration of storage, so leave it out"),
 ];
 
-/// The rows that Multi-AZ DB clusters have too, as they are kept as instances.
+/// The request parameters that Multi-AZ DB clusters have too, as they are kept as instances.
 #[rustfmt::skip]
 pub(super) const OF_ENGINE: &[Row] = &[
     acted(&["AllocatedStorage"], SETS).shown(),

@@ -4,7 +4,7 @@ use quorate_wire::members::{Table, acted, moot, only, recorded, refused};
 
 use super::shared::PAGE;
 
-/// The tables that an action's name is enough to choose from.
+/// The tables of request parameters that are selected by the action's name alone.
 #[rustfmt::skip]
 pub static OTHERS: [Table; 14] = [
     Table::new("snapshots", &[
@@ -64,7 +64,7 @@ pub static OTHERS: [Table; 14] = [
     ], &[&[
         acted(&["OptionGroupName"], "CLMD"), acted(&["EngineName", "MajorEngineVersion"], "CLO"), acted(&["OptionGroupDescription", "Tags"], "C"),
         acted(&["OptionsToInclude", "OptionsToRemove"], "M"), acted(PAGE, "LO"),
-        // The one option needs no restart, so it never waits for the maintenance window.
+        // The only option, the audit plugin, needs no restart, so it never waits for the maintenance window.
         moot(&["ApplyImmediately"], "M"),
     ]]),
     Table::new("subnet groups", &[

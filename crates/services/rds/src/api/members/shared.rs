@@ -1,4 +1,4 @@
-//! The rows that DB instances and DB clusters have in common.
+//! The request parameters that DB instances and DB clusters have in common.
 //!
 //! In their tables `C` creates, `M` modifies, `R` creates a read replica, `S` restores a snapshot, `P` restores a point in time,
 //! `D` deletes and `L` lists.
@@ -9,7 +9,7 @@ use quorate_wire::members::{
 
 use crate::offerings::find_class;
 
-/// The actions that create or modify a resource.
+/// The one-letter codes of the actions that create or modify a resource.
 pub(super) const SETS: &str = "CMRSP";
 /// The request parameters of every action that lists something.
 pub(super) const PAGE: &[&str] = &["Filters", "Marker", "MaxRecords"];
@@ -20,7 +20,7 @@ const LIFECYCLES: &[&str] = &[
     "open-source-rds-extended-support-disabled",
 ];
 
-/// The row of an instance class.
+/// Declares a request parameter that names an instance class.
 pub(super) const fn class(name: &'static str) -> Row {
     checked(name, SETS, known_class).inherited().pending()
 }
@@ -67,6 +67,6 @@ pub(super) const ROWS: &[Row] = &[
     acted(&["UseLatestRestorableTime"], "P"),
 ];
 
-/// The row of security groups.
+/// The request parameter for security groups.
 pub(super) const SECURITY_GROUPS: Row =
     list("VpcSecurityGroupIds", SETS, "VpcSecurityGroupId").recorded();

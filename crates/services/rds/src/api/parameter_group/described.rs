@@ -10,7 +10,7 @@ use crate::model::{EngineInquiry, EngineParameters, EngineVersion};
 /// How long a request waits for a node. Clients wait longer, and then ask again.
 const WAIT: Duration = Duration::from_secs(20);
 
-/// The parameters of each version. Where a node cannot be asked yet (`can_ask`), they are those that such nodes list.
+/// The engine parameters of each version. Without `can_ask`, uses the lists that nodes of earlier releases publish.
 pub(super) async fn parameters_of(
     context: &Context<'_>,
     versions: &[EngineVersion],

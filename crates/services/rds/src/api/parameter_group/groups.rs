@@ -1,4 +1,4 @@
-//! Groups as such: made, listed, found, deleted.
+//! Creates, lists, finds and deletes parameter groups.
 //!
 //! The group `default.FAMILY` is there for every family that a host can run. It is not stored and cannot be
 //! changed.
@@ -18,7 +18,7 @@ use crate::offerings::family_of;
 
 const DEFAULT_PREFIX: &str = "default.";
 
-/// A group by its name, stored or default.
+/// A parameter group that was looked up by name: a stored one or a default one.
 pub(crate) struct FoundGroup<G> {
     pub(crate) name: String,
     pub(crate) family: String,

@@ -72,7 +72,7 @@ impl FamilySpecs {
         }
     }
 
-    /// The part of a valid value that engines do not get.
+    /// Describes the part of a valid value that is not passed to the engine, if any.
     fn shortfall(&self, name: &str, value: &str) -> Option<Ignored> {
         let why = match name {
             _ if PRELOAD_PARAMETERS.contains(&name) => {

@@ -89,7 +89,7 @@ impl FamilySpecs {
         self.specs.get(name).or_else(other)
     }
 
-    /// The rule for a parameter of an engine, including the one for free text that no rule opens.
+    /// How an engine parameter is treated. A free-text parameter is refused unless a rule explicitly allows it.
     pub(super) fn rule(&self, spec: &ParameterSpec) -> Rule {
         match rule_of(self.program(), &spec.name.to_ascii_lowercase()) {
             Some(rule @ (Rule::Owned(_) | Rule::Recorded(_) | Rule::Pinned(..))) => rule,

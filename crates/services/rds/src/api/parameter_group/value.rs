@@ -1,11 +1,11 @@
-//! Whether a parameter takes a value.
+//! Validates the values of engine parameters.
 
 use crate::api::parameter_group::spec;
 use crate::api::{RdsError, Result, invalid};
 use crate::model::ParameterSpec;
 use crate::offerings::{Program, evaluate, find_class, is_formula, lends_admin_privileges};
 
-/// The class that formulas are tried with.
+/// The instance class with which parameter formulas are validated.
 const SAMPLE_CLASS: &str = "db.t3.micro";
 const VALUE_CHARS_MAX: usize = 4_096;
 

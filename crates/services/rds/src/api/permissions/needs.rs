@@ -26,7 +26,7 @@ struct Gathered<'a> {
     context: &'a Context<'a>,
     action: Op,
     depth: Depth,
-    /// RDS's own actions, and the roles that it is passed.
+    /// The permissions for RDS's own actions, and for the IAM roles that are passed to it.
     own: Vec<Need>,
     /// The permissions for the calls that RDS makes to other services for this request.
     steps: Vec<Need>,
@@ -109,7 +109,7 @@ impl Gathered<'_> {
         }
     }
 
-    /// The one ARN of a resource, however the request spells it.
+    /// The canonical ARN of a resource, however the request spells it.
     fn locate(&self, mut kind: Kind, name: &str) -> Result<Arn> {
         let id = name.to_ascii_lowercase();
         if let Ok(arn) = id.parse::<Arn>() {
@@ -240,7 +240,8 @@ impl Gathered<'_> {
         Ok(())
     }
 
-    /// A proxy logs in with its secrets, so the caller must be allowed to read them. A Deny on it or on its target holds for its group.
+    /// A proxy logs in with its secrets, so the caller must be allowed to read them. A Deny on the proxy or its target also
+    /// applies to its target group.
     async fn add_proxy_parts(&mut self) -> Result<()> {
         let params = &self.context.params;
         let first = self.own.len();

@@ -1,4 +1,4 @@
-//! A resource that holds data, as policies see it. A view is enough, so nodes can answer other regions.
+//! A resource that holds data, as policies see it. The local catalog view is enough, so nodes can answer other regions.
 
 use quorate_base::{Arn, RegionName};
 use quorate_control::{CatalogError, View};
@@ -172,7 +172,7 @@ pub(super) fn kind_and_id(arn: &Arn) -> Option<(Kind, &str)> {
     Some((Kind::parse(word)?, id))
 }
 
-/// Carries out a lookup on one of this region's instances, clusters or snapshots.
+/// Completes a required permission by looking up one of this region's instances, clusters or snapshots.
 ///
 /// # Errors
 /// When records cannot be read.

@@ -89,7 +89,7 @@ impl Kind {
     }
 }
 
-/// How an action uses the resource in one request parameter. An ARN there brings its own kind.
+/// How an action uses the resource in one request parameter. If the parameter is an ARN, that determines the resource's kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Use {
     Plain(Kind),

@@ -70,7 +70,7 @@ pub(crate) async fn copy(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// The record that a copy begins with, and a transaction that holds its source.
+/// The initial record of a snapshot copy, and a transaction that guards its source against concurrent deletion.
 async fn original(context: &Context<'_>, name: &str) -> Result<(Snapshot, Txn)> {
     let Some(far) = Far::of(context, "snapshot:", name) else {
         let stored = read::find(context, name).await?;

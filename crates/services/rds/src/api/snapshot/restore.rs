@@ -26,7 +26,7 @@ pub(crate) async fn restore(context: &Context<'_>) -> Reply {
     let object = stored.record.object.clone().ok_or_else(missing)?;
     let instance = Instance {
         upgrade,
-        // The accounts come with the data.
+        // The restored data already has the master user and its password.
         credentials_applied: Some(settings.master_verifier.fingerprint()),
         restore: Some(Restore {
             snapshot: stored.id.clone(),
@@ -92,7 +92,7 @@ pub(super) async fn settings(context: &Context<'_>, source: &Settings) -> Result
             source.engine
         ));
     }
-    // Only a Multi-AZ DB cluster is asked for with a version.
+    // Only a restore of a Multi-AZ DB cluster takes an `EngineVersion`.
     let current = &source.engine_version;
     if let Some(asked) = params
         .text("EngineVersion")

@@ -16,7 +16,7 @@ pub(super) fn snapshot(context: &Context<'_>, id: &str, snapshot: &Snapshot) -> 
     with_status(context, id, snapshot, snapshot.status.as_str())
 }
 
-/// One snapshot, with this word for its status. A Multi-AZ DB cluster's keeps the usual one.
+/// A snapshot's XML element, with this status string. A Multi-AZ DB cluster's snapshot keeps its usual status.
 pub(super) fn with_status(
     context: &Context<'_>,
     id: &str,

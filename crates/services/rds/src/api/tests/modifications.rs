@@ -216,7 +216,7 @@ async fn a_minor_version_stands_for_older_ones() {
         "15.18"
     );
 
-    // One that a host has is taken, though a newer one would do.
+    // An installed version is used exactly, even if a newer one could substitute for it.
     let two = format!("{CREATE}two&EngineVersion=15.17");
     assert_eq!(told(&two).await, "15.17");
     assert_eq!(world.instance("two").await.settings.engine_version, "15.17");

@@ -1,4 +1,4 @@
-//! A region with three zones and PostgreSQL in each, and what its answers say.
+//! The test fixture: a region with PostgreSQL in three zones, and helpers that parse its responses.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -38,7 +38,7 @@ impl EndpointPorts for Ports {
     }
 }
 
-/// Nodes that have their members in folders, `NODE/RESOURCE`.
+/// Fake nodes, whose members' log files are in the folders `NODE/RESOURCE`.
 pub(crate) struct NodeFolders(pub(crate) tempfile::TempDir);
 
 impl NodeLogs for NodeFolders {
@@ -55,7 +55,7 @@ impl NodeLogs for NodeFolders {
     }
 }
 
-/// An element of an answer.
+/// An XML element of a response.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Node {
     pub(crate) name: String,

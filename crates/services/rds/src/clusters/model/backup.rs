@@ -28,7 +28,7 @@ pub struct ClusterBackup {
     pub former: Option<FormerBackup>,
 }
 
-/// The backup of a lost volume. It stands apart from the chains, because the new volume counts its LSNs anew.
+/// The backup of a lost volume. It stands apart from the current log chains, because the new volume counts its LSNs anew.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FormerBackup {
     /// The point in time to which the cluster was recovered.

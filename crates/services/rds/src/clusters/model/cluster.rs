@@ -43,7 +43,7 @@ pub struct Cluster {
     pub settings: ClusterSettings,
     /// Accepted changes that wait for the controller.
     pub pending: PendingClusterChanges,
-    /// The user's last one-off order, until it is carried out.
+    /// The operation that the user last requested, until it is carried out.
     pub order: Option<ClusterOrder>,
     /// Whether engines should run, be stopped, or be gone.
     pub desired: Desired,
@@ -57,22 +57,23 @@ pub struct Cluster {
     pub tags: Vec<Tag>,
     /// The epoch at which the writer opens the volume; 1 at creation.
     pub epoch: Epoch,
-    /// The last epoch at which the volume was opened for writing, noted before it is: no volume is opened twice at one.
+    /// The last epoch at which the volume was opened for writing, recorded beforehand, so that it is never opened twice at the
+    /// same epoch.
     #[serde(default)]
     pub opened: Option<Epoch>,
     /// The member that writes, by its DB instance identifier. None until the controller has chosen one.
     pub writer: Option<String>,
     /// The epoch at which the writer's agent last reported that its engine accepts writes.
     pub serving: Option<Epoch>,
-    /// The first protection group that has fewer than a write quorum of segments on nodes that are alive, as the controller
-    /// sees it. No writer is chosen meanwhile, and readers go by views without one.
+    /// The first protection group that has fewer than a write quorum of segments on nodes that are alive, as the controller sees
+    /// it. No writer is chosen meanwhile, and readers keep serving from their views of the volume.
     #[serde(default)]
     pub unwritable: Option<GroupIndex>,
     /// The change of writer under way, from decision to the first report of the new writer.
     pub failover: Option<ClusterFailover>,
     /// Whether the volume holds an engine's files (`mkfs`, `initdb`, roles).
     pub created: bool,
-    /// `CloneGroupId`: what clones and their source have in common, from the first clone on.
+    /// `CloneGroupId`, which a cluster shares with its clones once it has any.
     #[serde(default)]
     pub clone_group: Option<String>,
     /// The cluster that this one replicates; none where it stands alone.
@@ -87,7 +88,7 @@ pub struct Cluster {
     pub instance_snapshot: Option<String>,
     /// Fingerprint of the master verifier that the engine was last given (`PasswordVerifier::fingerprint`).
     pub credentials_applied: Option<String>,
-    /// When the writer last logged a nondeterministic statement. Readers from before need a newer view.
+    /// When the writer last logged a nondeterministic statement. Readers that started earlier need a newer view of the volume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unrepeatable_at: Option<UnixMillis>,
     /// Upgrades to other major versions.
@@ -148,7 +149,7 @@ pub struct ReplicationSource {
 pub struct ClusterFailover {
     /// The member that wrote before; the new writer itself when it was placed anew or restarted.
     pub from: String,
-    /// Why, in the words of the event.
+    /// The failover's reason, as its event states it.
     pub reason: String,
     /// When it was decided.
     pub started_at: UnixMillis,
@@ -252,7 +253,7 @@ impl Cluster {
         self.is_serving() && self.writer_member().is_some_and(|member| self.runs(member))
     }
 
-    /// The clone group that this cluster is or will be in: that of the cluster whose clones began it.
+    /// The id of the clone group that this cluster is or would be in, which derives from the original cluster.
     #[must_use]
     pub fn group_of_clones(&self) -> String {
         let group = self.clone_group.as_ref();

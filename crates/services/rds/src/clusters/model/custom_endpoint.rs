@@ -20,7 +20,7 @@ pub struct CustomEndpoint {
     pub kind: CustomEndpointKind,
     /// The members that the endpoint includes or excludes.
     pub members: CustomEndpointMembers,
-    /// Where clients reach it, for its life.
+    /// The endpoint's address.
     #[serde(rename = "port")]
     pub at: EndpointAddress,
     /// Tags.
@@ -38,7 +38,7 @@ pub enum CustomEndpointKind {
 }
 
 impl CustomEndpointKind {
-    /// The word on the wire.
+    /// The value's name in AWS's API.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

@@ -10,7 +10,7 @@ use quorate_control::{EndpointAddress, Record};
 use crate::clusters::model::Pause;
 use crate::model::{MemberState, ParametersApplied, Recorded, Status, Tag};
 
-/// One DB instance of a cluster. Whether it writes stands in the cluster.
+/// One DB instance of a cluster. The cluster's record says whether it is the writer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterMember {
     /// `DbiResourceId`, as in `db-ABCDEFGHIJKLMNOPQRSTUVWXYZ`; the agent's name for what it has of this member.
@@ -50,7 +50,7 @@ pub struct ClusterMember {
     pub address: Option<SocketAddr>,
     /// The cluster's epoch at which its engine runs: as writer, or over a view of that epoch's volume.
     pub following: Option<Epoch>,
-    /// Raised to have the node throw away what it has of the member and begin anew.
+    /// Incremented to make the node discard the member's local state and rebuild it.
     pub incarnation: u32,
     /// When the controller placed it, or its state last changed.
     pub since: UnixMillis,
@@ -59,7 +59,7 @@ pub struct ClusterMember {
     pub endpoint: EndpointAddress,
     /// Tags.
     pub tags: Vec<Tag>,
-    /// How far the engine has taken its parameter groups in.
+    /// The status of applying its parameter groups to the engine.
     pub parameters_applied: ParametersApplied,
     /// The settings that are only stored, and have no effect.
     #[serde(default)]
@@ -84,14 +84,14 @@ pub struct PendingMemberChanges {
 }
 
 impl PendingMemberChanges {
-    /// Whether nothing waits.
+    /// Whether no change is pending.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.class.is_none() && self.new_id.is_none()
     }
 }
 
-/// Whether a member should be there.
+/// Whether a cluster's member should exist or be deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberDesired {
     /// Its engine runs while the cluster's engines should.

@@ -14,9 +14,9 @@ pub struct Membership {
     pub global: String,
     /// Its identifier.
     pub name: String,
-    /// The history that this cluster's volume belongs to.
+    /// The history of writes that this cluster's volume belongs to. Each failover starts a new one.
     pub history: Lineage,
-    /// The volume's copy of the primary is no older than this.
+    /// A lower bound on when this cluster's volume was copied from the primary.
     pub copied_at: UnixMillis,
     /// The global writer endpoint in this region.
     pub endpoint: EndpointAddress,
@@ -26,7 +26,7 @@ pub struct Membership {
     pub demotion: Option<Demotion>,
     /// Whether the writer receives the primary's log.
     pub is_streaming: bool,
-    /// The new volume that is on its way.
+    /// The rebuild on a new volume, while one is in progress.
     pub rebuild: Option<Rebuild>,
 }
 
@@ -35,7 +35,7 @@ pub struct Membership {
 pub struct Lineage {
     /// When it began.
     pub since: UnixMillis,
-    /// Where it began.
+    /// The region in which this history of writes began.
     pub region: RegionName,
 }
 
@@ -48,7 +48,7 @@ pub enum Demotion {
     At(Position),
 }
 
-/// A new copy of the primary.
+/// A secondary's rebuild from a new copy of the primary.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rebuild {
     /// The resource id of the new volume.

@@ -24,7 +24,7 @@ pub struct AuroraMemberReport {
     /// For the writer: that mount or engine ended, and that this node does not open the volume at `epoch` again. The
     /// controller answers with another writer, or with the next epoch.
     pub gave_up: bool,
-    /// For a reader: how far its view is behind the writer, in milliseconds; none when unknown.
+    /// For a reader: how far its view of the volume is behind the writer, in milliseconds; none when unknown.
     pub lag_ms: Option<u64>,
     /// Whether it is serverless, and has had no connection for long enough to pause.
     #[serde(default)]
@@ -59,7 +59,7 @@ pub struct VolumeReport {
     pub writer: Option<WriterReport>,
 }
 
-/// One segment.
+/// The status of one segment, which is one copy of a protection group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SegmentReport {
     /// Its protection group.
@@ -97,7 +97,7 @@ pub enum SegmentHealth {
     Lost,
 }
 
-/// How far something has come.
+/// The progress of copying a segment's pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
     /// Pages done.
@@ -118,7 +118,7 @@ pub struct WriterReport {
     /// The groups whose replacement segment has caught up, each with the membership epoch that the writer uses.
     #[serde(default)]
     pub filled: Vec<(GroupIndex, MembershipEpoch)>,
-    /// The last record, acknowledged or not.
+    /// The LSN of the last record, acknowledged or not.
     #[serde(default)]
     pub last: Lsn,
     /// Bytes that records carried since the volume was opened, each counted once.

@@ -13,9 +13,9 @@ pub struct ClusterRestore {
     pub from: RestoreSource,
     /// Whether the source holds an engine's files.
     pub holds_files: bool,
-    /// Bytes of a page, which the volume takes over.
+    /// The source's page size, which the new volume inherits.
     pub page_bytes: u32,
-    /// Pages of a protection group, which the volume takes over.
+    /// The source's pages per protection group, which the new volume inherits.
     pub pages_per_group: u64,
     /// When it was asked for.
     pub asked_at: UnixMillis,

@@ -73,7 +73,7 @@ impl Scaling {
     }
 }
 
-/// Where a member stands between idleness and its next connection.
+/// The auto-pause state of a serverless member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Pause {
     /// The member gets no new connection. Its engine is stopped once the member's state says so.
@@ -97,7 +97,7 @@ impl ClusterMember {
 }
 
 impl Cluster {
-    /// A member's bounds, if it is serverless.
+    /// A member's capacity range, if it is serverless.
     #[must_use]
     pub fn scaling_of(&self, member: &ClusterMember) -> Option<Scaling> {
         self.settings
@@ -123,7 +123,7 @@ impl Cluster {
                 .is_some_and(|member| member.promotion_tier <= 1)
     }
 
-    /// Since when nothing is written, because the writer sleeps.
+    /// Since when the writer has been paused, so that nothing is written.
     #[must_use]
     pub fn asleep_since(&self) -> Option<UnixMillis> {
         self.writer_member()

@@ -17,7 +17,7 @@ pub struct ClusterSettings {
     pub engine: String,
     /// As in `15.18` or `8.0.mysql_aurora.3.mariadb.10.11.19`; of a program that hosts report.
     pub engine_version: String,
-    /// The version that was asked for, where `engine_version` stands for it: users are told this one.
+    /// The requested version, if `engine_version` substitutes for it. The API reports this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version_asked: Option<String>,
     /// The master user's name.
@@ -61,7 +61,7 @@ pub struct ClusterSettings {
     /// Whether its engine gets Aurora's defaults that earlier versions lacked. Replicas and restores have their source's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_later_defaults: bool,
-    /// The bounds of its serverless members.
+    /// The capacity range of its serverless members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scaling: Option<Scaling>,
     /// The settings that have no effect.
@@ -87,7 +87,7 @@ pub struct PendingClusterChanges {
     /// `Port`: of the cluster endpoint.
     #[serde(rename = "port")]
     pub endpoint: Option<EndpointAddress>,
-    /// Where the cluster's other endpoints go with it, by the endpoints' ids. Those that are not here stay.
+    /// The new addresses of the cluster's other endpoints after a port change, by id. Unlisted endpoints do not move.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub other_endpoints: BTreeMap<String, EndpointAddress>,
     /// `NewDBClusterIdentifier`.
@@ -95,7 +95,7 @@ pub struct PendingClusterChanges {
     /// `EnableIAMDatabaseAuthentication`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub iam_authentication: Option<bool>,
-    /// `EngineVersion`, of another major version, with what comes with it.
+    /// A pending major version upgrade, with its parameter groups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<ClusterUpgrade>,
     /// `EngineVersion`, of a later minor version.
@@ -104,7 +104,7 @@ pub struct PendingClusterChanges {
 }
 
 impl PendingClusterChanges {
-    /// Whether nothing waits.
+    /// Whether no change is pending.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.master_verifier.is_none()

@@ -54,7 +54,7 @@ pub struct ClusterSnapshot {
     pub tags: Vec<Tag>,
 }
 
-/// Where a snapshot's pages are.
+/// The location and layout of a snapshot's pages in the archive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotImage {
     /// The archive folder of its objects. A copy has the folder of the original snapshot.

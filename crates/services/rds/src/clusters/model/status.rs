@@ -39,7 +39,7 @@ pub enum ClusterStatus {
 }
 
 impl ClusterStatus {
-    /// The word on the wire.
+    /// The status string in AWS's API.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
 
-/// One attempt at a transfer. The next attempt has the next number; an attempt that is over never goes on.
+/// One attempt to copy a volume's data, such as for a snapshot or a restore. The next attempt has the next number; an attempt
+/// that is over never goes on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
     /// The attempt's number, from 1.
@@ -31,7 +32,7 @@ pub struct Attempt {
 pub struct RunOf {
     /// The attempt.
     pub number: u32,
-    /// The agent's run.
+    /// The id of the agent's run, which changes when its node restarts.
     pub run: u64,
 }
 
@@ -58,7 +59,7 @@ impl Attempt {
         }
     }
 
-    /// The attempt once a run of an agent has claimed it, or has found that an earlier run had.
+    /// The attempt as claimed by this run of the agent. It is marked as failed if an earlier run had claimed it.
     #[must_use]
     pub fn taken_on(&self, run: u64, now: UnixMillis) -> Attempt {
         match self.run {

@@ -7,11 +7,11 @@ use quorate_volume::protocol::PageId;
 
 use crate::clusters::model::SnapshotImage;
 
-/// The trial that is running, and the results of earlier ones.
+/// The trial restore that is running, and the results of earlier ones.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClusterTrials {
-    /// The trial that is running. Retention removes nothing meanwhile.
+    /// The trial restore that is running. Retention removes nothing meanwhile.
     pub running: Option<ClusterTrial>,
     /// When the newest trial began.
     pub began: Option<UnixMillis>,
@@ -23,11 +23,12 @@ pub struct ClusterTrials {
     pub passed: Option<TrialPass>,
     /// Why the backup is in doubt. The next trial that passes clears it.
     pub failure: Option<String>,
-    /// The `complete_at` of the base of the newest trial that failed. Only a later base satisfies the schedule.
+    /// The `complete_at` of the base snapshot whose trial restore failed last. Only a later snapshot satisfies the backup
+    /// schedule.
     pub failed_base_at: Option<UnixMillis>,
 }
 
-/// One trial.
+/// One trial restore of a cluster's backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterTrial {
     /// The node that runs it.
@@ -40,7 +41,7 @@ pub struct ClusterTrial {
     pub image: SnapshotImage,
 }
 
-/// A trial whose pages were equal.
+/// A trial restore whose pages matched the live volume's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrialPass {
     /// When it ended.
@@ -50,7 +51,7 @@ pub struct TrialPass {
 }
 
 impl ClusterTrials {
-    /// Whether the cluster never had a trial.
+    /// Whether the cluster never had a trial restore.
     #[must_use]
     pub fn is_none(&self) -> bool {
         *self == ClusterTrials::default()

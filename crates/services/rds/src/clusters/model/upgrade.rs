@@ -23,9 +23,9 @@ pub struct ClusterUpgrade {
 pub struct ClusterUpgrades {
     /// The upgrade in progress. The settings keep the old version until the data is upgraded.
     pub present: Option<ClusterUpgrade>,
-    /// The epoch with which the data last became that of another version.
+    /// The epoch at which the last major upgrade was committed.
     pub last: Option<Epoch>,
-    /// Whether roles and statistics are still to be brought in line with that version.
+    /// Whether SQL roles and planner statistics still need updating after the last major upgrade.
     pub unfinished: bool,
 }
 

@@ -23,7 +23,7 @@ pub struct Volume {
     pub page_bytes: u32,
     /// Pages of each of the first protection groups.
     pub pages_per_group: u64,
-    /// The first larger group (`GroupSizes`). Format 2.
+    /// The first protection group that has more pages than the initial ones (`GroupSizes`). Only in format 2.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub larger_from: Option<GroupIndex>,
     /// The groups, by their index. Empty until the controller has placed the first one.
@@ -40,7 +40,7 @@ pub struct Volume {
 pub struct VolumeOrigin {
     /// The source's volume: the resource id of its cluster.
     pub volume: String,
-    /// The VDL of the source that this volume begins with.
+    /// The source's volume durable LSN (VDL) at which this clone was made.
     pub vdl: Lsn,
     /// The id of the view that pins the source's pages until all segments are forked.
     pub view: u64,
@@ -60,18 +60,19 @@ pub struct OriginGroup {
 /// One protection group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
-    /// Raised by each change of `sets`; 1 at the beginning.
+    /// The membership epoch: incremented by each change of `sets`, starting at 1.
     pub epoch: MembershipEpoch,
     /// One set of six, or two while a segment is being replaced: the present one first, the one to come second.
     pub sets: Vec<Vec<SegmentPlace>>,
-    /// The number of the next segment that takes another one's place.
+    /// The copy number for the next replacement segment.
     pub next_copy: u32,
-    /// The copies that their nodes have on disk, or had. A copy is made once: one that is lost is replaced by another number.
+    /// The copy numbers of the segments that were ever created on disk. A lost segment is not recreated, but replaced under a new
+    /// number.
     #[serde(default)]
     pub made: BTreeSet<u32>,
 }
 
-/// Where one segment lies.
+/// A segment's copy number and node.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SegmentPlace {
     /// The segment's copy number in its group.
@@ -115,7 +116,7 @@ impl Volume {
         found
     }
 
-    /// Whether so many of a group's first segments were made that it can take writes, and so fill the others.
+    /// Whether enough of a cloned protection group's initial segments exist for it to accept writes, and so fill the others.
     #[must_use]
     pub fn is_forked(&self, group: usize) -> bool {
         let copies = |origin: &VolumeOrigin| Some(origin.groups.get(group)?.copies.clone());

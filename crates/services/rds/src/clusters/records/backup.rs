@@ -10,7 +10,7 @@ use crate::clusters::records::transfer::open_attempt;
 /// A file of a volume's log that was stored.
 pub type ArchivedFile = quorate_backup::ArchivedFile<Lsn>;
 
-/// A backup whose archiver was changed by the node that owns the attempt. None when another one does, or nothing changes.
+/// Applies `change` to the backup's archiving attempt. None if this node does not own the attempt, or nothing changes.
 #[must_use]
 pub fn archiver_attempt(
     backup: &ClusterBackup,

@@ -41,7 +41,7 @@ pub fn custom_endpoint_id(name: &str) -> String {
     format!("rds-cluster-custom:{name}")
 }
 
-/// Notes that an endpoint of a cluster, other than its writer's, is somewhere else.
+/// Records a new address for one of a cluster's endpoints, other than the writer's.
 pub fn move_endpoint(id: &str, cluster: &mut Cluster, endpoint: &str, to: EndpointAddress) {
     if endpoint == reader_endpoint_id(id) {
         cluster.endpoints.reader = to;

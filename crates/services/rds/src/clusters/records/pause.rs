@@ -1,15 +1,17 @@
 //! The changes of a cluster's record by which serverless members pause and resume.
 //!
 //! Invariants
-//! - An engine is stopped only after the record has taken its target away. A member that resumes before that keeps its engine.
-//! - A writer that has slept opens the volume at an epoch that nobody has had.
+//! - An engine is stopped only after the record has removed it from the endpoints' targets. A member that resumes before that
+//!   keeps its engine.
+//! - A writer that resumes from a pause opens the volume at an epoch that nobody has had.
 
 use crate::clusters::model::{Cluster, Pause};
 use crate::clusters::records::endpoints::routes;
 use crate::clusters::records::{At, member_at, set_state};
 use crate::model::MemberState;
 
-/// The paused members that are needed resume, and the writer's group with them. None if no such member is paused.
+/// Resumes the paused members that are needed, along with the writer and those that pause with it. None if no needed member is
+/// paused.
 #[must_use]
 pub fn resumed(cluster: &Cluster, is_needed: impl Fn(&String) -> bool) -> Option<Cluster> {
     cluster

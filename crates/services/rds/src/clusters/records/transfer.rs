@@ -10,7 +10,7 @@ use crate::clusters::model::{
 use crate::model::Desired;
 use crate::model::SnapshotStatus;
 
-/// A snapshot whose attempt was changed by the node that owns it. None when another one does, or nothing changes.
+/// Applies `change` to the snapshot's current attempt. None if this node does not own the attempt, or nothing changes.
 #[must_use]
 pub fn snapshot_attempt(
     snapshot: &ClusterSnapshot,
@@ -27,7 +27,7 @@ pub fn snapshot_attempt(
     })
 }
 
-/// A snapshot that has been taken by this run. None when it was superseded.
+/// Marks a snapshot as taken. None if this run of the agent was superseded.
 #[must_use]
 pub fn snapshot_taken(
     snapshot: &ClusterSnapshot,
@@ -45,7 +45,7 @@ pub fn snapshot_taken(
     })
 }
 
-/// A cluster whose restore was changed by the node that owns the attempt. None when another one does, or nothing changes.
+/// Applies `change` to the cluster's restore attempt. None if this node does not own the attempt, or nothing changes.
 #[must_use]
 pub fn restore_attempt(
     cluster: &Cluster,
@@ -67,7 +67,7 @@ pub fn restore_attempt(
     })
 }
 
-/// A cluster whose volume has been filled by this run: a writer may open it from here on. None when it was superseded.
+/// Marks a cluster's volume as restored, so that a writer may open it. None if this run of the agent was superseded.
 #[must_use]
 pub fn restored(cluster: &Cluster, run: RunOf) -> Option<Cluster> {
     let restore = cluster.restore.as_ref()?;

@@ -7,10 +7,10 @@ use super::Rule;
 /// Rules with the names that they are for. A name may begin or end with `*`. The first rule for a name holds.
 pub(super) type Table = &'static [(Rule, &'static [&'static str])];
 
-/// A table with an index: controllers and agents ask for each parameter several times a second.
+/// An indexed table of parameter rules: controllers and agents ask for each parameter several times a second.
 pub(in crate::offerings) struct Rules {
     table: Table,
-    /// The place of the first rule that has the name.
+    /// The index of the first rule for each exact parameter name.
     exact: HashMap<&'static str, usize>,
     patterns: Vec<(&'static str, usize)>,
 }

@@ -11,7 +11,7 @@ use crate::offerings::Program;
 use lookup::Table;
 pub(super) use lookup::{Rules, is_among};
 
-/// The fate of a parameter that a group sets.
+/// How a parameter that a group sets is treated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rule {
     /// The parameter is passed to the engine, even if it is free text.

@@ -95,14 +95,14 @@ pub const LOGICAL_REPLICATION: &str = "rds.logical_replication";
 /// The parameter that says whether passwords stored as MD5 log in. Agents carry it out in the host-based access rules.
 pub const ACCEPTED_PASSWORDS: &str = "rds.accepted_password_auth_method";
 
-/// The parameter that keeps passwords to members of `rds_password`. The master user's module defines it.
+/// The parameter that restricts password changes to members of `rds_password`. The master user's module defines it.
 pub const RESTRICTED_PASSWORDS: &str = "rds.restrict_password_commands";
 
 /// The parameter for the role whose privileges pg_partman's worker has. The worker runs SQL that it builds from tables that users
 /// write to.
 const PARTITIONS_ROLE: &str = "pg_partman_bgw.role";
 
-/// Whether a setting would have the administrator run what users write.
+/// Whether a setting would run user-written SQL with the administrator's privileges.
 #[must_use]
 pub fn lends_admin_privileges(name: &str, value: &str) -> bool {
     name == PARTITIONS_ROLE && value.trim() == ADMIN_ROLE

@@ -1,4 +1,4 @@
-//! One group's log against openraft's own cases, and what this one promises beyond them.
+//! Runs openraft's storage test suite on a group's log, and tests its additional guarantees.
 
 use std::fmt::Debug;
 use std::ops::RangeBounds;
@@ -17,7 +17,7 @@ use crate::host::poison::Poison;
 use crate::host::types::{LeaderId, StoredMembership, Types};
 use openraft::testing::{StoreBuilder, Suite};
 
-/// A machine that remembers its mark only.
+/// A test state machine that stores only its applied position.
 #[derive(Default)]
 struct Marked(Mutex<Option<Vec<u8>>>);
 
@@ -79,7 +79,7 @@ fn group(number: u64, shared: &Arc<SharedLog>) -> GroupLog {
     GroupLog::open(GroupId(number), 7, shared.clone()).unwrap()
 }
 
-/// Openraft's suite cuts logs without asking whether the machine is flushed.
+/// A log wrapper for openraft's test suite, which purges logs without flushing the state machine first.
 struct Flushing(GroupLog);
 
 impl RaftLogReader<Types> for Flushing {

@@ -24,7 +24,7 @@ pub(super) enum Broken {
     Claim,
     /// Promoting a reader without the rest of the log.
     Tail,
-    /// Promoting a reader without sealing the volume.
+    /// Promoting a reader without fencing the old writer at the volume's segments.
     Seal,
 }
 
@@ -36,7 +36,7 @@ pub(super) struct Storage {
     pub(super) rows: u64,
     /// Readers that took over while they ran.
     pub(super) promotions: u64,
-    /// Members that fell asleep.
+    /// The number of times that a serverless member paused.
     pub(super) pauses: u64,
 }
 

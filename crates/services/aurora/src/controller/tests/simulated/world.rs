@@ -33,7 +33,7 @@ struct Simulation {
     agents: Vec<Agent>,
     /// Nodes without processes. Others that are away are only silent to the leader.
     dead: BTreeSet<NodeId>,
-    /// A plan on its way to the catalog.
+    /// A controller's transaction that is planned but not yet committed.
     plan: Option<Plan>,
     is_calm: bool,
     broken: Option<Broken>,

@@ -154,7 +154,7 @@ impl Recoverable {
     ) -> Result<BackupPoint, ApiError> {
         let (earliest, _) = self.backup.record.window(UnixMillis::now());
         let point_in_time = asked.unwrap_or(self.present);
-        // Some SDKs send whole seconds, also of the earliest time that they were told.
+        // Some SDKs truncate timestamps to whole seconds, including the earliest restorable time that we reported.
         if point_in_time.0 < earliest.0 - earliest.0 % 1_000 || point_in_time > self.present {
             let why = format!(
                 "The time {point_in_time} is not within the recovery window: it must be between {earliest} and {}",

@@ -104,7 +104,7 @@ pub(in crate::api::tables) async fn to_point_in_time(
     Ok(restored.await?)
 }
 
-/// The new table, and in what it differs from its source.
+/// A restore's target table, with the settings that override its source's.
 struct Target<'j> {
     name: &'j str,
     billing: Option<&'j str>,
@@ -116,7 +116,7 @@ struct Target<'j> {
 }
 
 impl<'j> Target<'j> {
-    /// Reads the rest of the request.
+    /// Parses the request parameters that describe the restore's target table.
     fn read(context: &Context<'_>, fields: &Fields<'j>) -> Result<Target<'j>, ApiError> {
         const LOCAL: &str = "LocalSecondaryIndexOverride";
         const GLOBAL: &str = "GlobalSecondaryIndexOverride";

@@ -89,7 +89,7 @@ impl Words {
                     .as_ref()
                     .is_none_or(|arn| *arn == one.record.table_arn)
         });
-        // SDKs refuse to send a token of an import that has fewer than 112 digits.
+        // Pad the pagination token: SDKs refuse to send one of fewer than 112 digits when they list imports.
         let all = all.iter().map(|one| {
             (
                 format!("{:0<112}", hex::encode(&one.id)),
@@ -134,7 +134,7 @@ impl TransferRequest {
         })
     }
 
-    /// The answer to an earlier request with the same token.
+    /// The answer to an earlier request with the same idempotency token.
     pub(super) async fn repeated(
         &self,
         context: &Context<'_>,

@@ -70,7 +70,7 @@ pub(in crate::api::tables) fn check_deletion(
     global: &Global,
     member: MemberId,
 ) -> Result<(), ApiError> {
-    // A replica that is being created can be given up.
+    // A replica may be deleted while it is still being created.
     if global.group.is_changing() && global.group.members[&member].state != MemberState::Creating {
         return Err(being_updated(name));
     }
@@ -179,7 +179,7 @@ impl Change<'_> {
         Ok(record)
     }
 
-    /// Whether the table is, or becomes, one in strong mode.
+    /// Whether the global table has, or is to get, multi-Region strong consistency.
     fn check_mode(&self) -> Result<bool, ApiError> {
         let request = self.request;
         let group = self.table.global.as_ref().map(|global| &global.group);

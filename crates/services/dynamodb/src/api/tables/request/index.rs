@@ -1,4 +1,4 @@
-//! Indexes that are asked for.
+//! Parses and validates the index definitions in requests.
 
 use crate::api::constraints::{Fields, Place, Violations};
 use crate::api::error::ApiError;

@@ -1,4 +1,4 @@
-//! Pairs of units: provisioned, on demand, warm.
+//! Read and write capacity units in requests: provisioned, on-demand and warm throughput.
 
 use crate::api::constraints::{Fields, Place, Violations};
 use crate::api::error::ApiError;

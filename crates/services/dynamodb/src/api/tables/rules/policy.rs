@@ -1,4 +1,4 @@
-//! Resource policies as requests bring them.
+//! Validation of resource policies in requests.
 
 use quorate_wire::access::{Policy, PolicyKind};
 

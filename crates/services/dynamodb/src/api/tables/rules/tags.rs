@@ -1,4 +1,4 @@
-//! Tags.
+//! Validation of tags.
 
 use std::collections::{BTreeMap, BTreeSet};
 

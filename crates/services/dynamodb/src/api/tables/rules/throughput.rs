@@ -113,7 +113,7 @@ pub(in crate::api::tables) fn bounds(
     Ok((read.unsigned_abs(), write.unsigned_abs()))
 }
 
-/// Puts the maxima on demand into the throughput; -1 removes one.
+/// Sets the maximum on-demand throughput; -1 removes a limit.
 pub(in crate::api::tables) fn on_demand(
     owner: Owner<'_>,
     billing: Billing,

@@ -1,4 +1,4 @@
-//! Bodies of any form: an answer, never a panic.
+//! Arbitrary request bodies get a response, and never cause a panic.
 
 use proptest::prelude::*;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Tags, resource policies and what is told about the region.
+//! Tests of tags, resource policies, and the region's limits and endpoints.
 
 use serde_json::{Value, json};
 

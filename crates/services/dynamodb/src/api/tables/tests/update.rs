@@ -166,7 +166,7 @@ async fn billing_is_switched_and_back() {
     assert!(table.get("OnDemandThroughput").is_none());
     let global = &table["GlobalSecondaryIndexes"][0];
     assert_eq!(global["ProvisionedThroughput"]["ReadCapacityUnits"], 3);
-    // On demand again is no error, and changes nothing.
+    // Switching an on-demand table to on-demand billing is a no-op.
     world
         .ok(
             "UpdateTable",

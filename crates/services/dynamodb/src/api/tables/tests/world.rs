@@ -1,4 +1,4 @@
-//! A region with a catalog in memory, and what its answers say.
+//! The test fixture: a region with an in-memory catalog, and helpers that call its API.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -123,7 +123,7 @@ impl World {
         panic!("the controller does not come to rest");
     }
 
-    /// All partitions serve and have filled every index.
+    /// Marks all partitions as serving, with every index backfilled.
     async fn serve(&self) {
         for partition in self.catalog.list::<PartitionRecord>().await.unwrap() {
             let mut record = partition.record.clone();
@@ -136,7 +136,7 @@ impl World {
         }
     }
 
-    /// Creates a table and settles it.
+    /// Creates a table, and runs the controller until it is active.
     pub(super) async fn table(&self, body: Value) -> String {
         let name = body["TableName"].as_str().unwrap().to_owned();
         self.ok("CreateTable", body).await;
@@ -151,7 +151,7 @@ impl World {
     }
 }
 
-/// Calls by the catalog's routes, to nodes that nobody runs.
+/// A partition client that routes by the catalog. No nodes run in these tests.
 fn calls(catalog: &Catalog) -> PartitionCalls {
     let map = RegionMap {
         region: "us-east-1".parse().unwrap(),
@@ -202,7 +202,7 @@ pub(super) fn keys(text: &str) -> Value {
         .collect()
 }
 
-/// An index that holds everything.
+/// An index that projects all attributes.
 pub(super) fn index(name: &str, key: &str) -> Value {
     json!({ "IndexName": name, "KeySchema": keys(key), "Projection": { "ProjectionType": "ALL" } })
 }

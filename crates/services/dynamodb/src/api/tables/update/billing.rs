@@ -104,7 +104,7 @@ impl Change<'_> {
     }
 }
 
-/// Gives up what is reserved. The warm throughput stays what it was.
+/// Clears the provisioned throughput. The warm throughput is preserved.
 fn release(throughput: &mut Throughput) {
     keep_warm(throughput);
     throughput.read = 0;

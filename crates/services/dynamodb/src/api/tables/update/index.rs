@@ -19,7 +19,7 @@ use crate::model::{
 const UNITS_MAX: i64 = 1_000_000_000_000;
 
 impl Change<'_> {
-    /// Does what is asked with each index.
+    /// Applies each requested GSI creation, update or deletion to the record.
     pub(super) fn change_indexes(&self, record: &mut TableRecord) -> Result<(), ApiError> {
         let switched = self.request.billing.is_some();
         for update in self.request.updates() {
@@ -64,7 +64,7 @@ impl Change<'_> {
                      OnDemandThroughput, WarmThroughput"
                 )));
             }
-            // In a switch of billing the same number as before is a change: nothing was reserved.
+            // When the billing mode switches, even an unchanged number counts as a change, since nothing was provisioned before.
             (Billing::Provisioned, Some(units)) if !switched || throughput.read > 0 => {
                 set_provisioned(Owner::Index(name), units, throughput, self.now)?;
             }

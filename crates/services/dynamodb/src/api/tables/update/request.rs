@@ -29,8 +29,8 @@ pub(super) struct Request<'j> {
     pub(super) disassociation_protection: Option<bool>,
 }
 
-/// One of `GlobalSecondaryIndexUpdates`: what is to be done, of which exactly one may be there. An update is an index
-/// without keys and projection, a removal one with nothing but its name.
+/// One entry of `GlobalSecondaryIndexUpdates`, which must have exactly one action. An update is parsed as an index without keys
+/// and projection, and a deletion as one with only a name.
 #[derive(Debug)]
 pub(super) struct IndexUpdate<'j> {
     pub(super) update: Option<IndexRequest<'j>>,

@@ -7,11 +7,11 @@ use crate::api::tables::rules::{sse, table_class};
 use crate::api::tables::update::{Change, busy};
 use crate::model::TableRecord;
 
-/// Streams of one table, with those that are switched off and can still be read.
+/// The most streams of one table, including disabled ones that are still readable.
 const STREAMS_MAX: usize = 100;
 
 impl Change<'_> {
-    /// Changes what has no effect on throughput or indexes.
+    /// Applies the settings that affect neither throughput nor indexes.
     pub(super) fn change_settings(&self, record: &mut TableRecord) -> Result<(), ApiError> {
         if let Some(request) = &self.request.sse {
             self.change_encryption(request, record)?;

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// The end of a request from the group's name on, the error's code, and words of its message.
+/// Test cases: the query string from the group's name on, the expected error code, and part of the message.
 const REFUSALS: &[(&str, &str, &str)] = &[
     ("a&CacheNodeType=x", "MalformedQueryString", ""),
     ("a--b", "InvalidParameterValue", "two consecutive hyphens"),

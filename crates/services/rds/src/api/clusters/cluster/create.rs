@@ -41,7 +41,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     insert(context, &id, &cluster, with_secret).await
 }
 
-/// Writes a new cluster with its endpoints, and describes it. `begin` begins the transaction of each attempt.
+/// Writes a new cluster with its endpoints, and describes it. `begin` creates each attempt's initial transaction.
 pub(crate) async fn insert<F: Future<Output = Result<Txn>>>(
     context: &Context<'_>,
     id: &str,

@@ -78,7 +78,7 @@ pub(crate) async fn start(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// `RebootDBCluster`: of clusters that RDS has and that are not Aurora's.
+/// `RebootDBCluster`, which applies only to Multi-AZ DB clusters, not to Aurora.
 pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
     find(context, context.params.required("DBClusterIdentifier")?).await?;
     Err(RdsError::InvalidClusterState(String::from(
@@ -86,7 +86,7 @@ pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
     )))
 }
 
-/// Refuses clusters with something under way.
+/// Refuses a cluster that has an operation in progress.
 pub(crate) fn require_available(stored: &Stored<Cluster>) -> Result<()> {
     if stored.record.status == ClusterStatus::Available {
         return Ok(());

@@ -61,7 +61,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         if upgrade::is_relabelled(context, &shown.record).await? {
             asked.stands_in = true;
         } else if let Some((upgrade, held)) = upgrade::asked(context, &shown).await? {
-            // Version and group wait until the data is of that version.
+            // The version and parameter group change only after the major upgrade has converted the data.
             (asked.engine_version, asked.parameter_group) = (None, None);
             (asked.upgrade, groups) = (Some(upgrade), held);
         } else if let Some(version) = minor_upgrade::asked(context, &shown.record).await? {
@@ -145,7 +145,7 @@ async fn refer(
     Ok(txn)
 }
 
-/// Puts what takes effect at once into the cluster's settings, and lets the rest wait.
+/// Applies the immediate changes to the cluster's settings, and makes the rest pending.
 fn plan(asked: &ModifyRequest, verifier: Option<PasswordVerifier>, record: &mut Cluster) {
     let settings = &mut record.settings;
     if let Some(version) = &asked.engine_version {

@@ -19,7 +19,7 @@ pub(crate) async fn find(context: &Context<'_>, name: &str) -> Result<Stored<Clu
     stored.ok_or_else(|| RdsError::ClusterNotFound(name.to_owned()))
 }
 
-/// Reads the cluster that the request names, writes what `decide` makes of it, and describes it.
+/// Reads the cluster that the request names, applies `decide`, commits the result and describes it.
 pub(crate) async fn change(
     context: &Context<'_>,
     decide: impl Fn(&Stored<Cluster>) -> Result<Cluster> + Sync,
@@ -27,7 +27,7 @@ pub(crate) async fn change(
     change_shown(context, decide, |_| ()).await
 }
 
-/// As [`change`]; `shown` edits what the answer shows of what was written.
+/// Like [`change`], but `shown` adjusts the cluster for the response only.
 pub(super) async fn change_shown(
     context: &Context<'_>,
     decide: impl Fn(&Stored<Cluster>) -> Result<Cluster> + Sync,

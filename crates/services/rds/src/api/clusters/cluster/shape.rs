@@ -22,12 +22,12 @@ use crate::model::Follower;
 /// The storage type that AWS omits from responses.
 const STORAGE_TYPE_UNTOLD: &str = "aurora";
 
-/// One cluster as answers to changes show it: by itself.
+/// A cluster's XML element for the response to a change, without its replicas.
 pub(crate) fn db_cluster(context: &Context<'_>, id: &str, cluster: &Cluster) -> Element {
     db_cluster_among(context, id, cluster, &[], &[])
 }
 
-/// One cluster with its replicas among `all`, and its source by the identifier that it has there.
+/// A cluster's XML element, with its replicas and its source's current identifier looked up in `all`.
 pub(super) fn db_cluster_among(
     context: &Context<'_>,
     id: &str,

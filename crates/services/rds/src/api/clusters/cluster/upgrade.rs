@@ -81,7 +81,7 @@ pub(super) async fn asked(
     Ok(Some((upgrade, txn)))
 }
 
-/// Whether a request only changes the version that a stand-in reports.
+/// Whether a request changes only the reported version, because the same installed engine substitutes for both.
 pub(super) async fn is_relabelled(context: &Context<'_>, cluster: &Cluster) -> Result<bool> {
     let params = &context.params;
     let settings = &cluster.settings;

@@ -95,8 +95,8 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// Reads the cluster of the endpoint that the request names, writes what `edit` makes of it, and describes the endpoint;
-/// as it was, when it is gone.
+/// Applies `edit` to the cluster of the request's custom endpoint, commits it, and describes the endpoint. A deleted endpoint is
+/// described as it was.
 async fn change(
     context: &Context<'_>,
     status: &str,

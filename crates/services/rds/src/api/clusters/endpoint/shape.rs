@@ -9,7 +9,7 @@ use crate::api::Context;
 use crate::clusters::model::{Cluster, CustomEndpoint, CustomEndpointMembers};
 use crate::clusters::records::{custom_endpoint_id, reader_endpoint_id, writer_endpoint_id};
 
-/// A custom endpoint.
+/// The response fields of a custom endpoint.
 pub(super) fn custom(
     context: &Context<'_>,
     cluster: &Stored<Cluster>,
@@ -41,7 +41,7 @@ pub(super) fn custom(
     ]
 }
 
-/// The two endpoints that every cluster has: type and address.
+/// The type and response fields of a cluster's writer and reader endpoints.
 pub(super) fn built_in(
     context: &Context<'_>,
     cluster: &Stored<Cluster>,

@@ -6,7 +6,7 @@ use crate::api::{Context, RdsError, Reply, refused};
 use crate::clusters::model::MemberDesired;
 use crate::model::Status;
 
-/// `DeleteDBInstance` of a member. The writer hands over first while there is somebody; the last member's data stays in
+/// `DeleteDBInstance` of a member. The writer hands over first if another member can take over; the last member's data stays in
 /// the cluster's volume.
 pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     if context.params.text("FinalDBSnapshotIdentifier").is_some() {

@@ -18,7 +18,7 @@ pub(crate) async fn is_member(context: &Context<'_>) -> Result<bool> {
     Ok(known.is_some())
 }
 
-/// The refusal of an action that members do not have.
+/// The error for an action that a cluster's DB instances do not support.
 pub(crate) fn not_for_members(action: &str) -> RdsError {
     match action {
         "StopDBInstance" | "StartDBInstance" => RdsError::InvalidInstanceState(String::from(

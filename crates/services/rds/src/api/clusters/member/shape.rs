@@ -24,14 +24,14 @@ pub(super) fn db_instance(
     with_membership(element, &cluster.id, member.promotion_tier)
 }
 
-/// Adds what only members have.
+/// Adds the response fields that only a cluster's DB instances have.
 pub(crate) fn with_membership(element: Element, cluster: &str, promotion_tier: u8) -> Element {
     element
         .field("DBClusterIdentifier", cluster)
         .field("PromotionTier", promotion_tier)
 }
 
-/// The member as if it were an instance of its own, to be described. Its endpoint is told once it has run.
+/// Converts a cluster's member to a standalone instance record, for describing it. Its endpoint is reported once it has run.
 pub(crate) fn as_instance(cluster: &Cluster, member: &ClusterMember) -> Instance {
     let id = member.resource_id.clone();
     let settings = settings(cluster, member);

@@ -48,7 +48,7 @@ pub(crate) fn form(
     })
 }
 
-/// Adds to a transaction that no other instance, and no other cluster, has the names of this one.
+/// Reserves a Multi-AZ DB cluster's names in a transaction, so that no other instance or cluster can have them.
 pub(crate) fn claim_names(txn: Txn, cluster: &str, resource_id: &str, form: &ClusterForm) -> Txn {
     let txn = txn.require_absent::<crate::clusters::model::Cluster>(cluster);
     form.instances.values().fold(txn, |txn, its| {
@@ -60,7 +60,7 @@ pub(crate) fn claim_names(txn: Txn, cluster: &str, resource_id: &str, form: &Clu
     })
 }
 
-/// A DB instance of a Multi-AZ DB cluster as if it were one of its own, to be described.
+/// A DB instance of a Multi-AZ DB cluster, viewed as a standalone instance for describing it.
 pub(crate) struct AsInstance<'f> {
     /// The cluster's identifier.
     pub(crate) cluster: &'f str,

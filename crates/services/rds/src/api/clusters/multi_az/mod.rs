@@ -1,4 +1,4 @@
-//! Multi-AZ DB clusters, as clients say them: a writer and two readers of `postgres` or `mysql`, each in a zone of its own.
+//! The API of Multi-AZ DB clusters: a writer and two readers of `postgres` or `mysql`, each in a zone of its own.
 //!
 //! Such a cluster is kept as an instance (`model::ClusterForm`). So its requests are translated into those for instances, and the
 //! responses back into those for clusters.

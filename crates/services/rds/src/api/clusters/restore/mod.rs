@@ -1,4 +1,4 @@
-//! Clusters that begin with a snapshot, or with what another cluster has.
+//! Clusters that are created from existing data: restores, clones and replicas.
 
 mod from_instance;
 mod from_snapshot;

@@ -97,7 +97,7 @@ pub(crate) fn cloned(source: &Stored<Cluster>) -> Txn {
     records::change(source, &record)
 }
 
-/// The restore of all that a cluster's volume has.
+/// A restore that copies or clones the current contents of a cluster's volume.
 pub(crate) async fn of_volume(
     context: &Context<'_>,
     stored: &Stored<Cluster>,
@@ -145,7 +145,7 @@ async fn of_archive(
     })
 }
 
-/// The source as it is now, unless another cluster has its identifier.
+/// Rereads the restore's source cluster. Fails if another cluster has taken its identifier.
 async fn same(context: &Context<'_>, stored: &Stored<Cluster>) -> Result<Stored<Cluster>> {
     let now = source(context).await?;
     if now.record.resource_id != stored.record.resource_id {

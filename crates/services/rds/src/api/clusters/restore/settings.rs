@@ -45,7 +45,7 @@ pub(super) async fn settings(
     Ok(settings)
 }
 
-/// As [`settings`], where `asked` may be a later version. A major one needs the upgrade that comes with them.
+/// Like [`settings`], but `asked` may be a later version. For a major one, also returns the upgrade to run after the restore.
 pub(super) async fn upgraded_settings(
     context: &Context<'_>,
     source: &ClusterSettings,
@@ -99,7 +99,7 @@ fn check_engine(context: &Context<'_>, source: &ClusterSettings) -> Result<()> {
     }
 }
 
-/// The record of a cluster that begins with what `restore` has.
+/// The record of a new cluster whose volume `restore` fills.
 pub(super) fn filled(
     context: &Context<'_>,
     settings: ClusterSettings,

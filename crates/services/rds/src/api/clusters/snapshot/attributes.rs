@@ -11,7 +11,7 @@ use crate::api::{Context, RdsError, Reply, Result, invalid};
 use crate::clusters::model::ClusterSnapshot;
 use crate::model::reported_name;
 
-/// The only attribute.
+/// The only snapshot attribute: the accounts that may restore it.
 const RESTORE: &str = "restore";
 /// Stands for every account.
 const ALL: &str = "all";
@@ -20,7 +20,7 @@ const ACCOUNTS_MAX: usize = 20;
 
 /// A snapshot that other accounts may be allowed to restore.
 pub(crate) trait SharedSnapshot: Record + Clone {
-    /// The element that lists its attributes, one of them, and all.
+    /// The XML element names of the attributes result, of one attribute, and of their list.
     const ELEMENTS: [&'static str; 3];
     /// The parameter that names the snapshot.
     const IDENTIFIER: &'static str;

@@ -65,7 +65,7 @@ pub(crate) async fn copy(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// The record that a copy begins with, and a transaction that holds its source.
+/// The initial record of a snapshot copy, and a transaction that guards its source against concurrent deletion.
 async fn original(context: &Context<'_>, name: &str) -> Result<(ClusterSnapshot, Txn)> {
     let Some(far) = Far::of(context, "cluster-snapshot:", name) else {
         let stored = find(context, name).await?;

@@ -22,7 +22,7 @@ const FILTERS: [&str; 5] = [
     "snapshot-type",
 ];
 
-/// The types that clients may ask for. Those here are automated or manual.
+/// The `SnapshotType` values that clients may filter by. Only automated and manual snapshots exist here.
 const TYPES: [&str; 5] = ["automated", "manual", "shared", "public", "awsbackup"];
 
 /// The request's `SnapshotType`.

@@ -98,7 +98,7 @@ async fn what_belongs_to_the_cluster_is_refused_of_a_member() {
         ("&Engine=postgres", "InvalidParameterCombination"),
         ("&DBClusterIdentifier=none", "DBClusterNotFoundFault"),
     ] {
-        // A parameter is given once: the change takes the place of what it changes.
+        // A parameter may appear only once, so the test's override replaces the default.
         let (name, _) = change[1..].split_once('=').unwrap();
         let base: Vec<&str> = MEMBER
             .split('&')

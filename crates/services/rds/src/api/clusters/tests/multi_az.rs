@@ -17,7 +17,7 @@ fn node(letter: char) -> NodeId {
     format!("us-east-1{letter}-1").parse().unwrap()
 }
 
-/// Led from zone a, read in zones b and c.
+/// Places the writer in zone a, and the readers in zones b and c.
 fn place(instance: &mut Instance) {
     let topology = &mut instance.topology;
     topology.primary = Some(node('a'));

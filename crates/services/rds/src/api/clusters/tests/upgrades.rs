@@ -1,4 +1,4 @@
-//! Clusters that are asked to another version.
+//! Tests of clusters' version upgrades.
 
 use crate::api::tests::world::World;
 use crate::clusters::model::{ClusterStatus, ReplicationSource};

@@ -1,4 +1,4 @@
-//! Additions to the world of the API's tests, for tests of clusters.
+//! Cluster helpers for the API test fixture.
 
 use quorate_base::Epoch;
 use quorate_control::{Stored, Txn};
