@@ -158,7 +158,7 @@ impl Invitation {
         self.node
     }
 
-    /// The invitation in a join token, if that is for a whole host.
+    /// The identities and configuration in a join token for `quorate host`. None for a token of a lone node or gateway.
     pub fn of_token(mut node: Identity) -> Option<Invitation> {
         let HostSetup { gateway, config } = *node.host.take()?;
         Some(Invitation {

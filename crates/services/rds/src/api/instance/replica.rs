@@ -159,7 +159,7 @@ pub(crate) async fn derived_settings(context: &Context<'_>, source: &Settings) -
     let params = &context.params;
     let mut settings = Settings {
         master_secret: None,
-        // Of the stored-only settings outside the parameter tables, only the KMS key is inherited.
+        // The replica inherits the KMS key. `derive` below resets those of `others` that are not inherited.
         recorded: Recorded {
             key: source.recorded.key.clone(),
             others: source.recorded.others.clone(),

@@ -119,7 +119,7 @@ const MULTI_AZ: &[Row] = &[
 
 /// Declares cluster-level request parameters that are refused on a cluster's instance, with AWS's messages.
 macro_rules! of_the_cluster {
-    ($($names:literal => $what:literal,)*) => {&[$(
+    ($($names:expr => $what:literal,)*) => {&[$(
         refused($names, "C", concat!("The requested DB Instance will be a member of a DB Cluster. Set ", $what, " for the DB Cluster.")),
         refused($names, "M", concat!(
             "The specified DB Instance is a member of a cluster. Modify ", $what, " for the DB Cluster using the ModifyDbCluster API."
@@ -128,15 +128,15 @@ macro_rules! of_the_cluster {
 }
 
 const OF_THE_CLUSTER: &[Row] = of_the_cluster! {
-    "BackupRetentionPeriod" => "backup retention period",
-    "DBName" => "database name",
-    "DBPortNumber Port" => "port",
-    "DeletionProtection" => "deletion protection",
-    "EnableIAMDatabaseAuthentication" => "IAM authentication",
-    "ManageMasterUserPassword MasterUserPassword RotateMasterUserPassword" => "master user password",
-    "MasterUsername" => "master user name",
-    "PreferredBackupWindow" => "backup window",
-    "VpcSecurityGroupIds" => "vpc security group",
+    &["BackupRetentionPeriod"] => "backup retention period",
+    &["DBName"] => "database name",
+    &["DBPortNumber", "Port"] => "port",
+    &["DeletionProtection"] => "deletion protection",
+    &["EnableIAMDatabaseAuthentication"] => "IAM authentication",
+    &["ManageMasterUserPassword", "MasterUserPassword", "RotateMasterUserPassword"] => "master user password",
+    &["MasterUsername"] => "master user name",
+    &["PreferredBackupWindow"] => "backup window",
+    &["VpcSecurityGroupIds"] => "vpc security group",
 };
 
 #[rustfmt::skip]
