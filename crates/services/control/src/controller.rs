@@ -157,6 +157,7 @@ impl<C: Controller> Passes<'_, C> {
             absence,
             ..
         } = self;
+        replica.catch_up().await;
         // Only the leader decides.
         let Ok(sessions) = replica.sessions() else {
             return Ok(false);

@@ -41,6 +41,8 @@ impl CatalogMachine {
         let revision = self.view.revision();
         let recent = self.recent.lock().expect("no holder of the lock panics");
         if since < recent.complete_above {
+            // `apply` locks the view first and `recent` second, so holding on to it here could deadlock.
+            drop(recent);
             return WatchAnswer::Whole(self.view.snapshot());
         }
         let first = recent
@@ -111,5 +113,39 @@ impl StateMachine for CatalogMachine {
         };
         self.view.replace(store);
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, mpsc};
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_watcher_that_needs_the_whole_catalog_does_not_block_commits() {
+        let machine = Arc::new(CatalogMachine::default());
+        machine.advance(1);
+        machine.restore(&machine.snapshot()).unwrap();
+        let (done, finished) = mpsc::channel();
+        let voter = machine.clone();
+        let commits = std::thread::spawn(move || {
+            let command = postcard::to_stdvec(&Txn::new()).unwrap();
+            for index in 2..50_000 {
+                voter.apply(index, &command);
+            }
+        });
+        std::thread::spawn(move || {
+            while !commits.is_finished() {
+                let answer = machine.changes_since(Revision(0));
+                assert!(matches!(answer, WatchAnswer::Whole(_)));
+            }
+            done.send(machine.view().revision()).unwrap();
+        });
+        assert_eq!(
+            finished.recv_timeout(Duration::from_secs(30)),
+            Ok(Revision(49_999))
+        );
     }
 }

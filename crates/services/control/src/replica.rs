@@ -1,6 +1,7 @@
 //! A voter's replica of the catalog. It serves its own node, and other processes by RPC.
 
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -48,6 +49,8 @@ pub struct Replica {
     leader: LeaderCalls,
     lease: LeaseConfig,
     term: Mutex<Option<(u64, SessionTable)>>,
+    /// The last term in which this voter, as the leader, had applied all earlier commits.
+    caught_up_in: AtomicU64,
     renewed: Notify,
     /// See [`Replica::monitor_sessions`].
     urgent: watch::Sender<Option<UrgentState>>,
@@ -81,6 +84,7 @@ impl Replica {
                 leader: LeaderCalls::new(Arc::new(caller.separate()), voters),
                 lease,
                 term: Mutex::new(None),
+                caught_up_in: AtomicU64::new(0),
                 renewed: Notify::new(),
                 urgent: watch::Sender::default(),
                 deaths: Deaths::default(),
@@ -148,7 +152,7 @@ impl Replica {
 
     /// The sessions of all registered nodes, when this voter leads and a quorum confirms it.
     pub(crate) async fn sessions_here(&self) -> FromLeader<Sessions> {
-        match self.group.confirm_leadership(VOTER_TIMEOUT).await {
+        match self.confirm_leadership(VOTER_TIMEOUT).await {
             Ok(_) => match self.sessions() {
                 Ok(sessions) => FromLeader::Answer(sessions),
                 Err(e) => FromLeader::NoQuorum(e.to_string()),
@@ -160,9 +164,15 @@ impl Replica {
     /// The sessions as this voter sees them, not confirmed: a decision on them must be a conditional commit.
     ///
     /// # Errors
-    /// `Unavailable` when this voter does not lead.
+    /// `Unavailable` when this voter does not lead, or still replays its log. Tables that are read during the replay are from
+    /// different times: a backup could seem to have no database, and be deleted.
     pub fn sessions(&self) -> Result<Sessions, CatalogError> {
         let leadership = self.group.leadership();
+        if self.is_catching_up(&leadership) {
+            return Err(CatalogError::Unavailable(String::from(
+                "the new leader still replays its log",
+            )));
+        }
         let nodes = self.view().table::<NodeRecord>()?;
         let now = Instant::now();
         let sessions = self
@@ -322,6 +332,26 @@ impl Replica {
         }
     }
 
+    /// Waits until a new leader has applied all earlier commits. Returns at once on any other voter.
+    pub(crate) async fn catch_up(&self) {
+        if self.is_catching_up(&self.group.leadership())
+            && let Err(error) = self.confirm_leadership(VOTER_TIMEOUT).await
+        {
+            tracing::debug!(%error, "no quorum has confirmed the new leader");
+        }
+    }
+
+    fn is_catching_up(&self, leadership: &Leadership) -> bool {
+        leadership.own && self.caught_up_in.load(Ordering::Acquire) < leadership.term
+    }
+
+    async fn confirm_leadership(&self, timeout: Duration) -> Result<u64, GroupError> {
+        let term = self.group.leadership().term;
+        let index = self.group.confirm_leadership(timeout).await?;
+        self.caught_up_in.fetch_max(term, Ordering::Release);
+        Ok(index)
+    }
+
     async fn commit_here(&self, txn: &Txn) -> FromLeader<Outcome> {
         let command = postcard::to_stdvec(txn).expect("transactions are plain data");
         match self.group.propose(command, VOTER_TIMEOUT).await {
@@ -334,7 +364,7 @@ impl Replica {
     }
 
     async fn barrier_here(&self) -> FromLeader<Revision> {
-        match self.group.confirm_leadership(VOTER_TIMEOUT).await {
+        match self.confirm_leadership(VOTER_TIMEOUT).await {
             Ok(index) => FromLeader::Answer(Revision(index)),
             Err(e) => refusal(e),
         }
@@ -350,7 +380,7 @@ impl Replica {
 
     async fn renew_here(&self, question: RenewQuestion) -> FromLeader<Revision> {
         let received = Instant::now();
-        let index = match self.group.confirm_leadership(self.lease.lease() / 2).await {
+        let index = match self.confirm_leadership(self.lease.lease() / 2).await {
             Ok(index) => index,
             Err(e) => return refusal(e),
         };

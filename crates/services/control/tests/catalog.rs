@@ -490,3 +490,34 @@ async fn a_dead_leader_is_succeeded_before_its_silence_would_allow_it() {
     let elected = tokio::time::timeout(Duration::from_millis(2_500), world.leader()).await;
     assert!(elected.is_ok(), "the voters waited for the silence");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restarted_leader_decides_nothing_until_it_has_replayed_its_log() {
+    const NOTES: usize = 20;
+    let mut world = World::start().await;
+    for number in 0..NOTES {
+        let txn = Txn::new().put(&number.to_string(), &note("kept"));
+        commit(&world.catalog(0), &txn).await.unwrap();
+    }
+    for at in 0..3 {
+        world.stop_voter(at).await;
+    }
+    for at in 0..3 {
+        world.start_voter(at).await;
+    }
+    let catalog = world.catalog(0);
+    // In a region, lease renewals and controllers confirm the leader.
+    let reads = tokio::spawn(async move { while catalog.list::<Note>().await.is_err() {} });
+    let first_decision = async {
+        loop {
+            let mut voters = world.running.iter().flatten();
+            if let Some(leader) = voters.find(|voter| voter.replica.sessions().is_ok()) {
+                return leader.replica.catalog().view().list::<Note>().unwrap();
+            }
+            tokio::task::yield_now().await;
+        }
+    };
+    let seen = tokio::time::timeout(Duration::from_secs(30), first_decision).await;
+    assert_eq!(seen.unwrap().len(), NOTES);
+    reads.await.unwrap();
+}
