@@ -20,6 +20,8 @@ pytestmark = pytest.mark.rotates(4, "loses and recovers whole regions")
 NODE = "us-east-1b-1"
 LOGS = ("raft", "dynamodb/log/log")
 HARMS = {"flip": flip, "cut": os.truncate, "remove": lambda path, _: path.unlink()}
+# No restore of a resource reads these. A snapshot's listing only lets the next one be incremental.
+NOT_RESTORED = {"catalog", "checksums", "listing.json.data", "listing.json.meta"}
 SEED = int(os.environ.get("SEED", "38"))
 
 
@@ -152,7 +154,7 @@ def test_harm_to_any_file_of_a_backup_is_noticed(make_region):
     caches.api.create_snapshot(ReplicationGroupId="carts", SnapshotName="nightly")
     wait_archived(region, "orders", "shop", "books", "carts", since=0)
     put(tables, "orders", "late")
-    files = sorted(file for file in files_below(region.archive) if not {"catalog", "checksums"} & set(file.parts))
+    files = sorted(file for file in files_below(region.archive) if not NOT_RESTORED & set(file.parts))
     wait_archived(region, "orders", "shop", "books")
     region.stop()
     verify, unnoticed = ("backups", "--archive", region.archive, "--verify"), []
