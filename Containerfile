@@ -3,14 +3,14 @@
 #   docker run -p 127.0.0.1:4566:4566 -p 127.0.0.1:15432-15463:15432-15463 -e QUORATE_TEST=1 quorate:VERSION
 #   docker run --name quorate --network host --stop-timeout 150 --volume quorate:/var/lib/quorate quorate:VERSION
 #
-# RDS, DynamoDB and ElastiCache work with a container's default rights. Other features need these options:
+# RDS, DynamoDB and ElastiCache work with a container's default capabilities. Other features need these options:
 #
 #   Aurora:             --device /dev/fuse --cap-add SYS_ADMIN
 #   added engines:      --cap-add SYS_ADMIN
 #   direct connections: --cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_PTRACE
 #
 # On a host with AppArmor, mounts also need --security-opt apparmor=unconfined.
-# Added engines call pivot_root, which Docker's default filter of system calls refuses: --security-opt seccomp=unconfined.
+# Added engines call pivot_root, which Docker's default seccomp filter refuses: --security-opt seccomp=unconfined.
 ARG BASE=debian:bookworm
 FROM ${BASE}
 
