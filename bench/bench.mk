@@ -5,9 +5,9 @@ BENCH_ARGS :=
 .PHONY: bench-all bench bench-multi-az bench-backups bench-disasters bench-dynamodb bench-elasticache bench-aurora \
 	bench-aurora-parts bench-serverless bench-proxy bench-blue-green bench-security bench-fleet bench-testing flame
 
-bench-all: install roots $(VENV)/ready ## The figures of docs/reference/benchmarks.md, in one run (as root).
-	cargo build --release --package quorate --bin quorate --example dynamodb_load
-	bench/all $(PYTHON) $(abspath $(TARGET))/release
+bench-all: install roots prefixes $(VENV)/ready ## The figures of docs/reference/benchmarks.md, in one run (as root).
+	cargo build --profile dist --package quorate --bin quorate --example dynamodb_load
+	bench/all $(PYTHON) $(abspath $(TARGET))/dist
 
 bench: install $(VENV)/ready ## PostgreSQL's failovers and throughput, and an idle region (BENCH_ARGS="--only failover").
 	cargo build --profile dist --package quorate
@@ -54,7 +54,7 @@ bench-blue-green: install roots prefixes $(VENV)/ready ## The pause of writes in
 	cargo build --profile dist --package quorate
 	QUORATE_BIN=$(abspath $(TARGET))/dist/quorate PYTHONPATH=tests $(PYTHON) bench/blue_green.py $(BENCH_ARGS)
 
-bench-security: install $(VENV)/ready ## The cost of sealing and of policies (BENCH_ARGS="--before PROGRAM").
+bench-security: install $(VENV)/ready ## The cost of encryption and of policies (BENCH_ARGS="--before PROGRAM").
 	cargo build --profile dist --package quorate --bin quorate --example dynamodb_load
 	QUORATE_BIN=$(abspath $(TARGET))/dist/quorate PYTHONPATH=tests $(PYTHON) bench/security.py \
 		--load $(TARGET)/dist/examples/dynamodb_load $(BENCH_ARGS)
@@ -63,7 +63,7 @@ bench-fleet: install $(VENV)/ready ## A whole fleet: its creation, its idle cost
 	cargo build --profile dist --package quorate
 	QUORATE_FLEET_SCALE=$(or $(SCALE),2) QUORATE_BIN=$(abspath $(TARGET))/dist/quorate $(PYTHON) -m pytest -s tests/test_fleet.py
 
-bench-testing: install $(VENV)/ready ## The start, a table, an instance and a reset in the mode for tests.
+bench-testing: install $(VENV)/ready ## The start, a table, an instance and a reset in test mode.
 	cargo build --profile dist --package quorate
 	$(PYTHON) bench/testing.py $(TARGET)/dist/quorate
 
