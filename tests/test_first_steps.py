@@ -118,7 +118,10 @@ def test_a_second_start_leaves_the_example_as_the_user_changed_it(region):
 
 def test_processes_have_their_own_names_in_top(region):
     def names():
-        return {Path(f"/proc/{pid}/comm").read_text().strip() for pid in processes.of_folder(region.data)}
+        # A mount does not name the data folder, but its parent does.
+        named = processes.of_folder(region.data)
+        children = [pid for pid in processes.pids() if processes.parent(pid) in named]
+        return {Path(f"/proc/{pid}/comm").read_text().strip() for pid in named + children}
 
     ours = {"quorate", "quorate-node", "quorate-guard"}
     if os.access("/dev/fuse", os.R_OK | os.W_OK):
