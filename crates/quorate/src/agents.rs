@@ -219,7 +219,7 @@ pub(crate) fn cache_agent(
     Ok(Arc::new(host.with_archive(parts.archive.cloned())))
 }
 
-/// Verifies IAM login tokens and their keys' permissions, against the node's local view.
+/// Verifies IAM login tokens and their keys' permissions, against the node's local catalog view.
 fn login_check(parts: &AgentParts<'_>) -> quorate_wire::sigv4::token::LoginCheck {
     let region = parts.own.info.id.zone().region();
     crate::access::gate(vec![(region, parts.catalog.clone())], parts.config).login_check()

@@ -301,7 +301,7 @@ pub(crate) async fn follow_engines(
             Ok(now) if now == engines.known => continue,
             Ok(now) => now,
             Err(e) => {
-                tracing::debug!(error = %e, "the list of added engines is looked at again");
+                tracing::debug!(error = %e, "reading the list of added engines will be retried");
                 continue;
             }
         };
@@ -320,7 +320,7 @@ pub(crate) async fn follow_engines(
                 tracing::info!(added = now.len(), "the engines of this host have changed");
                 engines.known = now;
             }
-            Err(e) => tracing::warn!(error = %e, "changed engines are looked at again"),
+            Err(e) => tracing::warn!(error = %e, "discovery of changed engines will be retried"),
         }
     }
 }

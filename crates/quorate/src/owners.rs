@@ -112,7 +112,7 @@ impl Owners for LinkedOwners {
                 }
                 _ => {
                     if need.lookup == Some(Lookup::Data) {
-                        // Bring the view up to date: the handler reads with a quorum, and must not find a backup that
+                        // Bring the catalog view up to date: the handler reads with a quorum, and must not find a backup that
                         // authorization missed.
                         catalog.read::<Link>("").await.map_err(unavailable)?;
                     }

@@ -24,7 +24,7 @@ pub struct RedisInstall {
     pub flavour: RedisFlavour,
     /// As in `7.0.15`.
     pub version: String,
-    /// The program.
+    /// The engine's executable.
     pub program: PathBuf,
     /// The program's location: the host or an engine root.
     pub(crate) place: Place,
@@ -43,7 +43,7 @@ impl RedisInstall {
 pub struct MemcachedInstall {
     /// As in `1.6.18`.
     pub version: String,
-    /// The program.
+    /// The engine's executable.
     pub program: PathBuf,
     /// The program's location: the host or an engine root.
     pub(crate) place: Place,

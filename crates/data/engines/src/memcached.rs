@@ -34,7 +34,7 @@ const STAT_LINES_MAX: usize = 500;
 /// The program, account and supervisor program that all Memcached nodes of a host share.
 #[derive(Debug, Clone)]
 pub struct MemcachedHost {
-    /// The program.
+    /// The engine's executable.
     pub install: MemcachedInstall,
     /// The OS account that the server runs as.
     pub account: EngineAccount,

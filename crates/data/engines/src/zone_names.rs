@@ -1,7 +1,7 @@
 //! The names of time zones that a system lacks, and what stands in for each.
 //!
 //! Debian 13 moved names such as `US/Eastern` and `Asia/Calcutta` to a package that images do not install. AWS knows them, and JDBC
-//! sends its machine's zone at each login. This program carries the whole database. A system's own rules come first, as they
+//! sends its machine's zone at each login. Quorate carries the whole database. A system's own rules come first, as they
 //! may be newer.
 
 use std::collections::HashMap;
@@ -11,7 +11,7 @@ use std::collections::HashMap;
 pub enum ZoneSource {
     /// Another name of the same zone, which the system has.
     Alias(&'static str),
-    /// The zone's file, as this program carries it.
+    /// The zone's file, as Quorate carries it.
     Bundled(&'static [u8]),
 }
 

@@ -16,17 +16,17 @@ use crate::error::ImageError;
 use crate::unpack::{Image, Layer};
 
 const INDEX: &str = "index.json";
-/// Maximum size of an image index or manifest. Real ones take a few kilobytes.
+/// Maximum size of a container image index or manifest. Real ones take a few kilobytes.
 const LIST_BYTES_MAX: u64 = 4 << 20;
 /// Maximum nesting of image indexes. An archive's index may point to a multi-architecture index.
 const DEPTH_MAX: u32 = 3;
-/// The annotations that hold an image's name: Docker's, then the standard one.
+/// The annotations that hold a container image's name: Docker's, then the standard one.
 const NAMES: [&str; 2] = [
     "io.containerd.image.name",
     "org.opencontainers.image.ref.name",
 ];
 
-/// An index of the files in an image archive, which is read in place: name, offset and length.
+/// An index of the files in a container image archive, which is read in place: name, offset and length.
 struct Contents<'a> {
     path: &'a Path,
     files: BTreeMap<PathBuf, (u64, u64)>,
@@ -108,7 +108,7 @@ impl Contents<'_> {
         self.place(&format!("blobs/sha256/{}", hex_of(digest)?))
     }
 
-    /// Reads an image index, manifest or configuration from the archive by its digest.
+    /// Reads a container image index, manifest or configuration from the archive by its digest.
     fn document(&self, digest: &str) -> Result<Vec<u8>, ImageError> {
         let (at, length) = self.blob(digest)?;
         let bytes = self.bytes(at, length)?;

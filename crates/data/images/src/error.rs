@@ -25,12 +25,12 @@ pub enum ImageError {
     /// The registry did not give the image.
     #[error("{name} cannot be fetched: {why}")]
     Registry {
-        /// The image.
+        /// The container image.
         name: String,
         /// The error message of the registry or of the connection.
         why: String,
     },
-    /// A file that is no archive of an image.
+    /// A file that is no archive of a container image.
     #[error(
         "{} holds no image that can be used here: {why}. Make one with `skopeo copy docker://postgres:17.4 \
          oci-archive:postgres.tar`, or with `docker save` of Docker 25 or later", path.display()
@@ -41,7 +41,7 @@ pub enum ImageError {
         /// Why the file is unusable.
         why: String,
     },
-    /// An image that is damaged, cut short or made to do harm.
+    /// A container image that is damaged, cut short or made to do harm.
     #[error("the image is damaged, and nothing of it was kept: {0}")]
     Damaged(String),
 }

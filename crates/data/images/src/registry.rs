@@ -33,7 +33,8 @@ pub struct Registry {
     pub login: Option<(String, String)>,
 }
 
-/// Fetches the layers of an image for this host's processor into `folder`, which is there. [`crate::unpack`] checks their digests.
+/// Fetches the layers of a container image for this host's processor into `folder`, which is there. [`crate::unpack`] checks their
+/// digests.
 ///
 /// # Errors
 /// [`ImageError::Name`], [`ImageError::Registry`], [`ImageError::Io`].

@@ -1,4 +1,4 @@
-//! Unpacks the layers of an image, one over another.
+//! Unpacks the layers of a container image, one over another.
 
 use std::fs::File;
 use std::io::{BufReader, Read, Seek, SeekFrom};
@@ -11,10 +11,10 @@ use crate::checked::Checked;
 use crate::error::ImageError;
 use crate::tree::Tree;
 
-/// An image whose layers are on this host.
+/// A container image whose layers are on this host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Image {
-    /// The image's name, as in `docker.io/library/postgres:17.4`; empty if unknown.
+    /// The container image's name, as in `docker.io/library/postgres:17.4`; empty if unknown.
     pub name: String,
     /// The digest of its manifest, which names those of its layers.
     pub digest: String,
@@ -30,7 +30,7 @@ pub(crate) struct Layer {
     pub(crate) size: u64,
 }
 
-/// Progress of pulling or unpacking an image.
+/// Progress of pulling or unpacking a container image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress {
     /// Bytes of a layer have come from the registry.
@@ -72,7 +72,8 @@ impl Layer {
     }
 }
 
-/// Unpacks an image into `folder`, which is made and must not exist yet. When this fails, the folder's content is unusable.
+/// Unpacks a container image into `folder`, which is made and must not exist yet. When this fails, the folder's content is
+/// unusable.
 ///
 /// # Errors
 /// [`ImageError::Damaged`] when a layer is not what its digest says, or has entries that would escape the folder;

@@ -1,5 +1,5 @@
 //! The modules that servers preload so that no client sees success for a commit that the standby lacks, and no standby
-//! acknowledges before its fsync. Their sources are `module/mariadb/in_step.c` and `module/mysql/relay_sync.c`. This program
+//! acknowledges before its fsync. Their sources are `module/mariadb/in_step.c` and `module/mysql/relay_sync.c`. Quorate
 //! carries them built.
 
 use std::fs;
@@ -15,7 +15,7 @@ use crate::install::MysqlInstall;
 use crate::plugin::has_names;
 use crate::server::MysqlHost;
 
-/// The compiled module for MariaDB. Empty if this program was built without a C compiler.
+/// The compiled module for MariaDB. Empty if Quorate was built without a C compiler.
 const OF_MARIADB: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/in_step.so"));
 const OF_MYSQL: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/mysql/relay_sync.so"));
 

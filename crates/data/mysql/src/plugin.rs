@@ -2,7 +2,7 @@
 //! are `quorate_aurora.c` and `quorate_iam.c` in `module/mariadb` and `module/mysql`. Both also get `quorate_limits.c`, which
 //! keeps `SUPER` and `FILE` from users.
 //!
-//! The compiled plugins are embedded in this program. A server loads plugins from only one folder, so ours also has links to the
+//! The compiled plugins are embedded in Quorate. A server loads plugins from only one folder, so ours also has links to the
 //! installation's. Each plugin is tested once against each server version: an incompatible one could crash every server at a
 //! client's query.
 
@@ -25,7 +25,7 @@ use crate::tools::{option, run};
 struct Plugin {
     /// The plugin's file name, by which servers load it.
     name: &'static str,
-    /// The compiled plugin. Empty if this program was built without a C compiler.
+    /// The compiled plugin. Empty if Quorate was built without a C compiler.
     built: &'static [u8],
     trial: Trial,
     /// The feature that is lost if the plugin is unavailable.

@@ -23,7 +23,7 @@ use crate::{memory_tables, plugin};
 /// The installation, account and supervisor program that all MySQL or MariaDB servers of a node share.
 #[derive(Debug, Clone)]
 pub struct MysqlHost {
-    /// The programs.
+    /// The engine's executables.
     pub install: MysqlInstall,
     /// The account that the servers run as.
     pub account: EngineAccount,

@@ -43,7 +43,7 @@ const DEFAULTS: [(&str, &str); 12] = [
     ("wal_sender_timeout", "30s"),
 ];
 
-/// The parameter that this program's modules share with the user's own libraries.
+/// The parameter that Quorate's modules share with the user's own libraries.
 pub(crate) const PRELOAD: &str = "shared_preload_libraries";
 
 /// A custom setting that is on while all client connections are rejected. PostgreSQL itself gives it no meaning.

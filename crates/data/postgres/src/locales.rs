@@ -1,6 +1,6 @@
 //! The locales that databases sort by, the same on every host.
 //!
-//! Indexes depend on the collation order, and C libraries change theirs. So this program brings locales of its own, which never
+//! Indexes depend on the collation order, and C libraries change theirs. So Quorate brings locales of its own, which never
 //! change (`locales/`), and new data is made with them. A marker file in the data folder records that, and goes with every copy:
 //! data from before, or from a host whose C library cannot read them, stays with the locales of its host.
 

@@ -1,7 +1,7 @@
 //! The modules that servers preload: one keeps cancels from ending a commit's wait for the standby, one runs what RDS lets
 //! its master user do and PostgreSQL only a superuser.
 //!
-//! Owns their building; their sources are in `module/`, and say how they work. This program carries each module for each major
+//! Owns their building; their sources are in `module/`, and say how they work. Quorate carries each module for each major
 //! version, built with it (`build.rs`); where that one does not do, the host's C compiler builds another. Each is tried by the
 //! server's program before any server is given it: one that cannot be loaded would keep every server from starting. Knows
 //! nothing of members.
@@ -26,7 +26,7 @@ use crate::tools::PostgresTools;
 struct Module {
     name: &'static str,
     source: &'static str,
-    /// The precompiled module for each major version; empty if this program was built without a C compiler.
+    /// The precompiled module for each major version; empty if Quorate was built without a C compiler.
     built: [(u32, &'static [u8]); 4],
     /// The feature that users lose if the module is unavailable.
     loss: &'static str,
@@ -144,7 +144,7 @@ impl Module {
         }
     }
 
-    /// Installs the precompiled module embedded in this program, or else compiles it.
+    /// Installs the precompiled module embedded in Quorate, or else compiles it.
     async fn build(
         &self,
         host: &PostgresHost,

@@ -1,4 +1,4 @@
-//! The list of libraries that a server loads at its start: this program's modules and the user's own.
+//! The list of libraries that a server loads at its start: Quorate's modules and the user's own.
 
 use std::path::Path;
 

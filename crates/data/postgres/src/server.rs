@@ -19,7 +19,7 @@ use crate::{locales, logical_slots};
 /// The installation, account and supervisor program that all PostgreSQL members of a node share.
 #[derive(Debug, Clone)]
 pub struct PostgresHost {
-    /// The programs.
+    /// The engine's executables.
     pub install: PostgresInstall,
     /// The OS account that the programs run as.
     pub account: EngineAccount,

@@ -1,6 +1,6 @@
 //! Migrations of roles and objects in a server and its databases, run each time that it starts to accept writes.
 //!
-//! Users dump databases with all that is in them, so nothing of this program's may be there that `pg_dump` would write down.
+//! Users dump databases with all that is in them, so nothing of Quorate's may be there that `pg_dump` would write down.
 //! Which migration version was applied, and with which C library, is a comment on the administrator's database: it comes along
 //! with copies and promotions, and starts for which there is nothing to do ask for nothing else.
 //!

@@ -11,7 +11,7 @@ use crate::protocol::{GroupIndex, GroupSizes, Membership, VolumeId};
 
 /// The format of volumes that adds compressed changes and larger groups.
 pub const FORMAT_2: u32 = 2;
-/// The newest format of volumes that this program reads.
+/// The newest format of volumes that Quorate reads.
 pub const VOLUME_FORMAT: u32 = FORMAT_2;
 
 /// A volume's shape and its segments.

@@ -27,7 +27,7 @@ use crate::reading::{PAGES_MAX, ReadPoint, Reading};
 
 /// Backoff between attempts to find a read point.
 const TRY_AGAIN: Duration = Duration::from_millis(100);
-/// Interval at which a view renews the retention of its page versions.
+/// Interval at which a read view renews the retention of its page versions.
 pub(crate) const RENEW_EVERY: Duration = Duration::from_secs(10);
 /// Maximum attempts to find a read point.
 const TRIES_MAX: usize = 50;
@@ -42,7 +42,7 @@ pub struct VolumeView {
     renewing: AbortHandle,
     /// The read-ahead cache for page-by-page reads; none if pages are read in bulk.
     memory: Option<Memory>,
-    /// Whether dropping the view releases its retained page versions at once, instead of letting the hold expire.
+    /// Whether dropping the read view releases its retained page versions at once, instead of letting the hold expire.
     releases: bool,
 }
 
@@ -114,7 +114,7 @@ impl VolumeView {
         }
     }
 
-    /// Opens a view that has all that was acknowledged, where nobody writes and nobody may be able to: three segments of each
+    /// Opens a read view that has all that was acknowledged, where nobody writes and nobody may be able to: three segments of each
     /// group are enough. It may have what a later recovery cuts off; whoever reads it has to begin again when a writer is
     /// there.
     ///
@@ -164,7 +164,7 @@ impl VolumeView {
         }
     }
 
-    /// Has the view read ahead, with so many bytes of pages in memory.
+    /// Enables read-ahead, with so many bytes of pages in memory.
     #[must_use]
     pub fn reading_ahead(mut self, cache_bytes: usize) -> VolumeView {
         self.memory = Some(Memory {
@@ -174,7 +174,7 @@ impl VolumeView {
         self
     }
 
-    /// Has segments drop the view's versions as soon as the view is dropped.
+    /// Has segments drop the read view's versions as soon as the view is dropped.
     #[must_use]
     pub fn released_on_drop(mut self) -> VolumeView {
         self.releases = true;
@@ -187,7 +187,7 @@ impl VolumeView {
         self.reading.sizes().pages
     }
 
-    /// The protection groups that the view has.
+    /// The protection groups that the read view has.
     #[must_use]
     pub fn groups(&self) -> Vec<GroupIndex> {
         self.tails.keys().copied().collect()
@@ -203,7 +203,7 @@ impl VolumeView {
             .await;
     }
 
-    /// Each group's VDL and last record, as of the view.
+    /// Each group's VDL and last record, as of the read view.
     #[must_use]
     pub fn complete(&self) -> BTreeMap<GroupIndex, Complete> {
         let complete = |(group, tail): (&GroupIndex, &Lsn)| {

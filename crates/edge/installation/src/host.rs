@@ -1,4 +1,5 @@
-//! The setup of a host that runs a node and a gateway. New, added, replaced and restored hosts all get it by an invitation.
+//! The setup of a host that runs a node and a gateway. New, added, replaced and restored hosts all get it by an invitation (join
+//! credentials and configuration).
 
 use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -19,7 +20,7 @@ use crate::layout::Layout;
 use crate::region_setup::make_open_folder;
 
 const NODE_PORT: u16 = 7401;
-/// The size of the largest invitation that is read.
+/// The size of the largest host invitation that is read.
 pub const INVITATION_BYTES_MAX: usize = 1 << 20;
 
 /// A host's configuration file.
@@ -96,7 +97,7 @@ pub struct Inviter<'a> {
 }
 
 impl Inviter<'_> {
-    /// The invitation for a node's host.
+    /// The invitation (join credentials and configuration) for a node's host.
     pub fn invite(&self, node: &NodeInfo) -> anyhow::Result<Invitation> {
         let issue = |role: PeerRole| {
             let generation = self.directory.generations(&role.certificate_name()).issued;
@@ -142,14 +143,15 @@ pub struct Invitation {
 }
 
 impl Invitation {
-    /// Encodes the invitation as one line. It is compressed, because a terminal takes lines of 4,096 bytes.
+    /// Encodes the invitation (join credentials and configuration) as one line. It is compressed, because a terminal takes lines of
+    /// 4,096 bytes.
     pub fn to_line(&self) -> anyhow::Result<String> {
         let mut compressor = zstd::bulk::Compressor::new(19)?;
         compressor.include_checksum(true)?;
         Ok(BASE64_STANDARD_NO_PAD.encode(compressor.compress(&serde_json::to_vec(self)?)?))
     }
 
-    /// Converts the invitation into a join token, which `quorate node` accepts too.
+    /// Converts the invitation (join credentials and configuration) into a join token, which `quorate node` accepts too.
     pub fn into_token(mut self) -> Identity {
         self.node.host = Some(Box::new(HostSetup {
             gateway: self.gateway,
@@ -168,7 +170,7 @@ impl Invitation {
         })
     }
 
-    /// Parses an invitation, from its one-line encoding or from a join token.
+    /// Parses an invitation (join credentials and configuration), from its one-line encoding or from a join token.
     pub fn parse(text: &str) -> anyhow::Result<Invitation> {
         if let Ok(token) = Identity::from_token(text) {
             return Invitation::of_token(token).context("this token is not for a whole host: use it with `quorate node` or `quorate gateway`");

@@ -1,5 +1,5 @@
-//! Backs up the catalog to the archive. Every node checks that the archive belongs to this region's history; only the leader
-//! writes backups.
+//! Backs up the catalog to the archive. Every node checks that the archive belongs to this region's history (timeline); only the
+//! leader writes backups.
 //!
 //! Invariants
 //! - The catalog records a backup's number and random token before the backup is stored. So a newest backup that does not match
@@ -31,8 +31,8 @@ use crate::services::lasting;
 const FLUSH: &str = "recovery.flush";
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 const COPY_EVERY: Duration = Duration::from_secs(2);
-/// The polling interval until this node has confirmed that the archive matches the catalog's history. Table backups wait for
-/// that.
+/// The polling interval until this node has confirmed that the archive matches the catalog's history (timeline). Table backups wait
+/// for that.
 const CHECK_EVERY: Duration = Duration::from_millis(500);
 /// How long the catalog's backup must keep failing before it is reported, so that an election causes no warning.
 const FAILING_MAX: Duration = Duration::from_secs(10);
@@ -58,7 +58,7 @@ pub struct CatalogArchiver {
 
 #[derive(Default)]
 struct State {
-    /// The id of the archive history whose newest catalog backup this process has verified as this region's own.
+    /// The id of the archive history (timeline) whose newest catalog backup this process has verified as this region's own.
     confirmed: Option<u32>,
     /// The catalog as this process last stored it.
     stored: Draft,
@@ -85,7 +85,7 @@ struct Writers {
 
 impl CatalogArchiver {
     /// Creates the archiver. It blocks deletions from `archive` until `run` has confirmed that the archive matches the catalog's
-    /// history.
+    /// history (timeline).
     pub fn new(
         identity: &Identity,
         catalog: Catalog,
@@ -215,7 +215,7 @@ impl CatalogArchiver {
             .is_some_and(|voter| voter.sessions().is_ok())
     }
 
-    /// The catalog's backup history record, from this node's local view. The initial history if there is no record.
+    /// The catalog's backup history record, from this node's local view. The initial history (timeline) if there is no record.
     fn seen(&self) -> Result<ArchiveHistory, CatalogError> {
         let stored = self.catalog.view().read(ArchiveHistory::ID)?;
         Ok(stored.map_or_else(|| self.first.clone(), |stored| stored.record))

@@ -27,9 +27,9 @@ const COMPRESSION_LEVEL: i32 = 1;
 pub struct CatalogCopy {
     /// The region.
     pub region: RegionName,
-    /// The id of the catalog's history. Each disaster recovery starts a new one.
+    /// The id of the catalog's history (timeline). Each disaster recovery starts a new one.
     pub history: String,
-    /// When that history began.
+    /// When that history (timeline) began.
     pub since: UnixMillis,
     /// When the copy was made.
     pub written_at: UnixMillis,
@@ -123,7 +123,7 @@ impl CatalogCopy {
                     continue 'histories;
                 }
             }
-            // Fail instead of skipping this history, or an older one would be mistaken for the newest.
+            // Fail instead of skipping this history (timeline), or an older one would be mistaken for the newest.
             bail!(
                 "`{}` and all copies beside it are damaged. Move their folder away to use another history",
                 history[0]

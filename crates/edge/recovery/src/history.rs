@@ -12,10 +12,10 @@ use crate::services::SERVICES;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ArchiveHistory {
-    /// The history's id. It names the folder of catalog backups, and marks the archive objects that this history writes.
+    /// The history's id. It names the folder of catalog backups, and marks the archive objects that this history (timeline) writes.
     pub(crate) id: u32,
     pub(crate) since: UnixMillis,
-    /// The writer ids of the archive objects that this history may delete.
+    /// The ids of the histories (timelines) whose archive objects this region may delete.
     pub(crate) owns: BTreeSet<Option<u32>>,
     /// The writer ids of this history's ancestors.
     inherited: BTreeSet<Option<u32>>,
@@ -33,8 +33,8 @@ impl Record for ArchiveHistory {
 impl ArchiveHistory {
     pub(crate) const ID: &'static str = "current";
 
-    /// The initial history, for a catalog without a history record. Its id derives from the root certificate, so that an older
-    /// release's data folder finds the copies that were written after it.
+    /// The initial history (timeline), for a catalog without a history record. Its id derives from the root certificate, so that an
+    /// older release's data folder finds the copies that were written after it.
     pub(crate) fn first(root_pem: &str) -> ArchiveHistory {
         let digest = Sha256::digest(root_pem);
         let id = u32::from_be_bytes(*digest.first_chunk().expect("SHA-256 has 32 bytes"));
@@ -48,7 +48,8 @@ impl ArchiveHistory {
         }
     }
 
-    /// Starts a new history in `catalog`. It may delete the old history's archive objects only if that one `is_over` for certain.
+    /// Starts a new history (timeline) in `catalog`. It may delete the old history's archive objects only if that one `is_over` for
+    /// certain.
     pub(crate) fn fork(&self, catalog: &mut Draft, is_over: bool) -> Result<(), CatalogError> {
         let id = rand::random();
         let now = UnixMillis::now();
@@ -75,7 +76,7 @@ impl ArchiveHistory {
         })
     }
 
-    /// Whether this history uses ancestors' archive objects that it may not delete.
+    /// Whether this history (timeline) uses ancestors' archive objects that it may not delete.
     pub(crate) fn borrows(&self) -> bool {
         !self.inherited.is_subset(&self.owns)
     }

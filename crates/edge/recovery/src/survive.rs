@@ -123,7 +123,7 @@ impl Survival {
         })?;
         ensure!(!catalog.list::<NodeRecord>()?.is_empty(), lacks);
         self.learn(catalog.read(DIRECTORY_ID)?.unwrap_or_default());
-        // Start a new history: the surviving zone's catalog may be older than the backups in the archive.
+        // Start a new history (timeline): the surviving zone's catalog may be older than the backups in the archive.
         let history = catalog
             .read(ArchiveHistory::ID)?
             .unwrap_or_else(|| ArchiveHistory::first(identity.root_pem()));

@@ -27,7 +27,7 @@ pub(crate) struct Extent {
     pub(crate) journal: u64,
     pub(crate) journal_bytes: u64,
     pub(crate) keyspaces: u64,
-    /// The oldest earlier journal that is still needed. On disk, `None` is stored as the newest journal.
+    /// The oldest rotated journal file that crash recovery still needs. On disk, the active journal's number stands for `None`.
     pub(crate) needed: Option<Needed>,
 }
 

@@ -1,5 +1,5 @@
 //! The DynamoDB drill: clients read and write a few keys and append uniquely keyed items (the ledger) through the API, the zone
-//! of the leader is lost, and afterwards the history must be linearizable, and every acknowledged item present.
+//! of the leader is lost, and afterwards the operation history must be linearizable, and every acknowledged item present.
 
 mod clients;
 mod report;

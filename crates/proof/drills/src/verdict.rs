@@ -23,7 +23,7 @@ pub const EXIT_NOT_RUN: u8 = 2;
 /// A callback that receives each line of a drill's timeline as it happens, with its time in milliseconds.
 pub(crate) type Tell = dyn Fn(u64, &str) + Send + Sync;
 
-/// The timestamps of a drill's phases, on the history's clock.
+/// The times of a drill's phases, counted from when the workload began.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct FaultTimes {
     /// The fault began to be injected: times are measured from here.

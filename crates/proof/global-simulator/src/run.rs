@@ -25,7 +25,7 @@ const CALM: Duration = Duration::from_secs(25);
 pub struct Report {
     /// Whether all regions converged on the latest write of each key.
     pub convergence: ConvergenceVerdict,
-    /// Whether the history of a strongly consistent table is linearizable.
+    /// Whether the operation history of a strongly consistent table is linearizable.
     pub order: LinearizabilityVerdict,
     /// Writes of strong mode that a region's stream lacks, repeats or has out of order.
     pub streams: Vec<String>,

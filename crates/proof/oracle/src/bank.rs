@@ -13,7 +13,7 @@ const NAMED_MAX: usize = 20;
 /// All accounts, as one snapshot read showed them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotRead {
-    /// When it was begun, in microseconds since the history's start.
+    /// When it was begun, in microseconds since the workload began.
     pub start_us: u64,
     /// When its answer was there.
     pub end_us: u64,

@@ -23,7 +23,7 @@ pub struct Acknowledgement {
     pub node: String,
     /// The epoch at which that engine led.
     pub epoch: u64,
-    /// The place of the acknowledgement in the history, or its time.
+    /// The place of the acknowledgement in the operation history, or its time.
     pub at: u64,
     /// The acknowledged write.
     pub write: WriteId,

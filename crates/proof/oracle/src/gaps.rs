@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ledger::{History, Outcome};
 
-/// A stretch of time without an acknowledged write, on the history's clock.
+/// A stretch of time without an acknowledged write. Its times count from the start of the workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
     /// The acknowledgement before, or the range's start.

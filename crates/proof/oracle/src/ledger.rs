@@ -30,7 +30,7 @@ pub enum Outcome {
 pub struct Attempt {
     /// Which write.
     pub id: WriteId,
-    /// When it was begun, in microseconds since the history's start.
+    /// When it was begun, in microseconds since the workload began.
     pub start_us: u64,
     /// When its outcome was known.
     pub end_us: u64,
@@ -82,7 +82,7 @@ impl LedgerVerdict {
     }
 }
 
-/// Checks a history against the rows that were read back after the last attempt had ended.
+/// Checks an operation history against the rows that were read back after the last attempt had ended.
 #[must_use]
 pub fn check_ledger(history: &History, rows: &[WriteId]) -> LedgerVerdict {
     let mut present: BTreeMap<WriteId, u64> = BTreeMap::new();

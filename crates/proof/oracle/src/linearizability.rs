@@ -59,7 +59,7 @@ pub struct Operation {
     pub key: String,
     /// The client that issued the operation.
     pub client: u32,
-    /// When it was begun, in microseconds since the history's start.
+    /// When it was begun, in microseconds since the workload began.
     pub start_us: u64,
     /// When the answer was there.
     pub end_us: u64,

@@ -66,7 +66,7 @@ thread_local! {
     static DECODED: RefCell<VecDeque<(Entry, Stored<Database>)>> = const { RefCell::new(VecDeque::new()) };
 }
 
-/// Reads the database out of a view.
+/// Reads the database out of a catalog view.
 pub(crate) fn database(view: &Store) -> Option<Stored<Database>> {
     let entry = view.get(KEY)?;
     DECODED.with_borrow_mut(|decoded| {

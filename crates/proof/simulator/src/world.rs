@@ -81,7 +81,7 @@ pub(crate) enum Event {
     Answers(usize),
     /// A client writes.
     Write,
-    /// The gateway's view catches up.
+    /// The gateway's catalog view catches up.
     Gateway(Store),
     /// Something breaks.
     Break,

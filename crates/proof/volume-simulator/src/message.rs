@@ -38,14 +38,14 @@ pub(crate) struct Followers {
     pub(crate) pages: Option<(Lsn, Pages)>,
 }
 
-/// A view's request for a page.
+/// A read view's request for a page.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Read {
     pub(crate) view: u64,
     pub(crate) page: PageId,
-    /// The group's last record in the view.
+    /// The group's last record in the read view.
     pub(crate) need: Lsn,
-    /// The view's read point, and the epoch of its history.
+    /// The read view's read point, and the epoch of its truncation history.
     pub(crate) at: Lsn,
     pub(crate) epoch: VolumeEpoch,
 }
@@ -56,9 +56,9 @@ pub(crate) enum Page {
     Value(Bytes),
     /// The copy lacks records that the read needs.
     Behind,
-    /// The version that the view needs has been coalesced with later records.
+    /// The version that the read view needs has been coalesced with later records.
     TooOld,
-    /// A recovery has truncated records that the view includes.
+    /// A recovery has truncated records that the read view includes.
     Overruled,
 }
 

@@ -1,4 +1,4 @@
-//! A reader: opens a view, from a writer or from three copies of each group, holds it for some time and reads pages of it.
+//! A reader: opens a read view, from a writer or from three copies of each group, holds it for some time and reads pages of it.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ struct ReaderPoll {
     /// writes.
     damaged: Option<u64>,
     gives_up: u64,
-    /// The highest VDL reported in the previous round.
+    /// The highest volume durable LSN (VDL) that the segments reported when the reader last polled them.
     known: Option<Lsn>,
 }
 
@@ -30,7 +30,7 @@ struct ReaderView {
     history: CutHistory,
     tails: BTreeMap<GroupIndex, Lsn>,
     of_writer: bool,
-    /// Whether the protocol's guarantees apply to this view.
+    /// Whether the protocol's guarantees apply to this read view.
     is_sure: bool,
     ends: u64,
 }
@@ -46,7 +46,7 @@ enum Role {
 #[derive(Debug, Default)]
 pub(crate) struct Reader {
     role: Role,
-    /// The view's id; replies for other views are ignored.
+    /// The read view's id; replies for other views are ignored.
     view: u64,
 }
 

@@ -7,7 +7,7 @@ pub struct Rules {
     pub acknowledges_at_three: bool,
     /// Answers leave a node before its disk has synced.
     pub answers_before_sync: bool,
-    /// A writer assumes that the copies have adopted its history and caught up, before they confirm it.
+    /// A writer assumes that the copies have adopted its truncation history and caught up, before they confirm it.
     pub writes_before_adoption: bool,
     /// A node's store keeps records that became void.
     pub keeps_void_records: bool,
@@ -21,9 +21,9 @@ pub struct Rules {
     pub reads_above_tail: bool,
     /// A superseded writer uses protection groups that were added after it was replaced.
     pub uses_groups_of_others: bool,
-    /// A view is made of answers that were given while a writer went on, without asking again.
+    /// A read view is made of answers that were given while a writer went on, without asking again.
     pub polls_once: bool,
-    /// A node serves a view whose records a recovery has truncated.
+    /// A node serves a read view whose records a recovery has truncated.
     pub shows_overruled: bool,
     /// Two copies of a group may lose synced records at the same time: more than the quorums bear.
     pub damages_two: bool,

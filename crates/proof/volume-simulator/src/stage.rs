@@ -96,7 +96,7 @@ pub(crate) struct Stage {
     pub(crate) places: BTreeMap<Place, Endpoint>,
     pub(crate) damaged: BTreeMap<Place, Damage>,
     pub(crate) lost: BTreeSet<Place>,
-    /// The read points of the views that a writer knows of.
+    /// The read points of the read views that a writer knows of.
     pub(crate) views: BTreeMap<u64, Lsn>,
     /// Faults have ended.
     pub(crate) is_quiet: bool,

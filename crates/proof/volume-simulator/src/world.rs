@@ -19,7 +19,7 @@ use crate::stage::{Counts, Stage};
 
 const HOSTS: usize = 3;
 const READERS: usize = 2;
-/// Ids reserved per view: each round of requests uses one.
+/// Ids reserved per read view: each round of requests uses one.
 const VIEW_NUMBERS: u64 = 1_000;
 /// In one of so many worlds all nodes crash at the same time.
 const POWER_FAILS_EVERY: u64 = 10;
@@ -406,7 +406,7 @@ impl World {
         }
     }
 
-    /// Checks the pages of each copy that has adopted the writer's history and caught up with its log.
+    /// Checks the pages of each copy that has adopted the writer's truncation history and caught up with its log.
     pub(crate) fn check_pages(&mut self, host: usize, group: GroupIndex, epoch: VolumeEpoch) {
         let Some(session) = self.hosts[host].session() else {
             return;

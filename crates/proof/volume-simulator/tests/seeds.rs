@@ -187,8 +187,8 @@ fn two_copies_that_lost_what_they_had_synced_are_too_many() {
     caught(rules, 1..500, is_lost);
 }
 
-/// Copies reply to a view at different times, so one group may lack records that another later reports as complete. A recovery is
-/// safe from this, because it fences older writers first.
+/// Copies reply to a read view at different times, so one group may lack records that another later reports as complete. A recovery
+/// is safe from this, because it fences older writers first.
 #[test]
 fn a_view_of_answers_of_different_moments_is_caught() {
     let rules = Rules {
@@ -226,7 +226,7 @@ fn a_copy_counts_that_restarts_before_its_answer_has_left() {
     }
 }
 
-/// A copy that adopts a peer's history must stop requesting records that the history voids.
+/// A copy that adopts a peer's truncation history must stop requesting records that the history voids.
 #[test]
 fn a_copy_does_not_look_for_what_became_void() {
     for seed in [883, 946, 1966] {

@@ -113,8 +113,8 @@ pub(super) fn print_invitations(layout: &Layout, inviter: &Inviter<'_>) -> anyho
     let command = host_command(layout, " --join");
     say("Paste one line on each other host. The lines are secrets.");
     for node in &inviter.map.nodes[1..] {
-        // The shell's builtin `echo` keeps the invitation out of process arguments. The leading space keeps it out of most shell
-        // histories.
+        // The shell's builtin `echo` keeps the host invitation out of process arguments. The leading space keeps it out of most
+        // shell histories.
         say(&format!(
             "\n# on {}\n echo {} | {command}",
             node.address.ip(),

@@ -18,7 +18,7 @@ use super::process::tell;
 
 /// The progress message while a reader opens the volume without a writer.
 const SURVEYED: &str = "waiting for three segments of each protection group to report their state";
-/// How long a view waits for its segments.
+/// How long a read view waits for its segments.
 pub(super) const VIEW_WITHIN: Duration = Duration::from_secs(20);
 const RECENT_VIEW_WITHIN: Duration = Duration::from_secs(1);
 
@@ -91,7 +91,7 @@ impl Storage {
         }
     }
 
-    /// Opens a view, preferably one with the latest checkpoint. The agent may just have waited for a checkpoint, of which
+    /// Opens a read view, preferably one with the latest checkpoint. The agent may just have waited for a checkpoint, of which
     /// segments learn with the writer's next heartbeat. An older view works too, with more log to replay.
     async fn open_recent_view(&self, id: u64) -> Result<VolumeView, PagesError> {
         let caller = &self.caller;

@@ -1,6 +1,6 @@
 //! The protocol between an agent and a mount process: one line of JSON per message.
 //!
-//! The process is this program again (`quorate volume-mount`). It ends, and its mount with it, when its standard input is
+//! The process is `quorate volume-mount`. It ends, and its mount with it, when its standard input is
 //! closed: nothing of an engine outlives its node.
 
 use std::path::PathBuf;
@@ -11,7 +11,7 @@ use quorate_base::NodeId;
 use quorate_volume::protocol::{Lsn, VolumeEpoch};
 use quorate_volume::{Layout, VolumeStatus};
 
-/// The word on the command line that makes this program a mount.
+/// The subcommand that runs a mount process.
 pub const MOUNT_COMMAND: &str = "volume-mount";
 
 /// The first line to a mount process: what to mount.
@@ -52,7 +52,7 @@ pub enum MountMode {
         view: u64,
         /// The overlay file, which holds the reader's local writes.
         overlay: PathBuf,
-        /// Whether there is no writer to catch up from, so that the view must include all acknowledged writes.
+        /// Whether there is no writer to catch up from, so that the read view must include all acknowledged writes.
         alone: bool,
         /// Whether the mount can switch views and be promoted ([`MountStep`]s). That needs an engine that keeps its files equal
         /// to the writer's, block by block.
@@ -75,9 +75,9 @@ pub enum MountOrder {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MountStep {
-    /// Open a view with all that was acknowledged.
+    /// Open a read view with all that was acknowledged.
     OpenView(Layout),
-    /// Switch to the view that was just opened. The engine must have replayed all of that view's log.
+    /// Switch to the read view that was just opened. The engine must have replayed all of that view's log.
     MoveView,
     /// Open the volume for writing at an epoch that the catalog handed out for this mount. The files stay the reader's.
     Seal(VolumeEpoch, Layout),

@@ -160,7 +160,7 @@ impl Stack {
         self.with_event(event, view, txn.put(self.id(), self))
     }
 
-    /// Adds an event to a transaction. A stack's transactions follow each other, so the view's revision orders its events.
+    /// Adds an event to a transaction. A stack's transactions follow each other, so the catalog view's revision orders its events.
     pub(crate) fn with_event(&self, event: Event, view: &View, txn: Txn) -> Txn {
         txn.put(
             &format!("{}/{:020}", self.id(), view.revision().0),

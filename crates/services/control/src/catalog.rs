@@ -18,9 +18,9 @@ pub use quorate_base::Boxed;
 pub trait Backend: Send + Sync {
     /// Commits a transaction.
     fn commit(&self, txn: Txn) -> Boxed<'_, Result<Outcome, CatalogError>>;
-    /// Waits until the local view holds all that was committed before this call.
+    /// Waits until the local catalog view holds all that was committed before this call.
     fn read_barrier(&self) -> Boxed<'_, Result<(), CatalogError>>;
-    /// The local view: possibly behind, never wrong.
+    /// The local catalog view: possibly behind, never wrong.
     fn view(&self) -> &View;
 }
 
@@ -43,7 +43,7 @@ impl Catalog {
         Catalog::new(Arc::new(MemoryBackend::default()))
     }
 
-    /// The local view, for watching and for reads that may be slightly stale.
+    /// The local catalog view, for watching and for reads that may be slightly stale.
     #[must_use]
     pub fn view(&self) -> &View {
         self.backend.view()
@@ -67,7 +67,7 @@ impl Catalog {
         self.view().list()
     }
 
-    /// The view, once it has all that was committed before the call.
+    /// The catalog view, once it has all that was committed before the call.
     ///
     /// # Errors
     /// `Unavailable` without a quorum.
@@ -76,7 +76,7 @@ impl Catalog {
         Ok(self.view())
     }
 
-    /// Commits a transaction atomically; on success the local view holds it.
+    /// Commits a transaction atomically; on success the local catalog view holds it.
     ///
     /// # Errors
     /// `Conflict` when a condition did not hold. After `Unavailable` the transaction may or may not

@@ -1,4 +1,4 @@
-//! The keys that a view's latest changes wrote, so that readers need not compare whole tables.
+//! The keys that a catalog view's latest changes wrote, so that readers need not compare whole tables.
 
 use std::collections::{BTreeSet, VecDeque};
 

@@ -135,7 +135,7 @@ struct Passes<'a, C> {
     view: View,
     controller: C,
     absence: Absence,
-    /// The view's revision before the last pass.
+    /// The catalog view's revision before the last pass.
     seen: Revision,
 }
 

@@ -24,7 +24,7 @@ const REVISION_GAP: u64 = 1 << 32;
 pub struct Draft(Store);
 
 impl Draft {
-    /// A copy of a view.
+    /// A copy of a catalog view.
     #[must_use]
     pub fn of(view: &View) -> Draft {
         Draft(view.snapshot())

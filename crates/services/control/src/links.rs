@@ -77,7 +77,7 @@ pub struct Links {
 }
 
 impl Links {
-    /// Creates a client for the links in this view.
+    /// Creates a client for the links in this catalog view.
     #[must_use]
     pub fn new(view: View) -> Arc<Links> {
         Arc::new(Links {
@@ -228,7 +228,7 @@ impl Links {
                         .call::<_, ()>(&node, record.address, SEEN, &revision, ANSWER_TIMEOUT)
                         .await
                 {
-                    tracing::debug!(%error, "a node could not be told about the link: it finds out when it is back");
+                    tracing::debug!(%error, "a node could not be notified of the link: it finds out when it is back");
                 }
             });
         }

@@ -41,7 +41,7 @@ impl CatalogMachine {
         let revision = self.view.revision();
         let recent = self.recent.lock().expect("no holder of the lock panics");
         if since < recent.complete_above {
-            // `apply` locks the view first and `recent` second, so holding on to it here could deadlock.
+            // `apply` locks the catalog view first and `recent` second, so holding on to it here could deadlock.
             drop(recent);
             return WatchAnswer::Whole(self.view.snapshot());
         }

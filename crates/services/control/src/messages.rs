@@ -35,7 +35,7 @@ pub(crate) enum FromLeader<T> {
 /// Asks for what changed after a revision.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct WatchQuestion {
-    /// The revision of the caller's view.
+    /// The revision of the caller's catalog view.
     pub(crate) since: Revision,
 }
 

@@ -11,13 +11,13 @@ use crate::error::CatalogError;
 use crate::record::{Record, Stored, key_of};
 use crate::view::View;
 
-/// All records of a table as a view held them at the last refresh. A refresh decodes only what has changed.
+/// All records of a table as a catalog view held them at the last refresh. A refresh decodes only what has changed.
 #[derive(Debug, Clone)]
 pub struct Mirror<R> {
     records: BTreeMap<String, Arc<Stored<R>>>,
     /// Ids by [`Record::index_keys`].
     index: BTreeMap<String, BTreeSet<String>>,
-    /// A lower bound on the view's revision at the last refresh; none before the first.
+    /// A lower bound on the catalog view's revision at the last refresh; none before the first.
     seen: Option<Revision>,
 }
 
@@ -32,7 +32,7 @@ impl<R> Default for Mirror<R> {
 }
 
 impl<R: Record> Mirror<R> {
-    /// Updates the mirror from the view. Returns whether anything changed.
+    /// Updates the mirror from the catalog view. Returns whether anything changed.
     ///
     /// # Errors
     /// `Unreadable` when this build cannot read an entry; the mirror is then as it was before.

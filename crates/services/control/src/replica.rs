@@ -462,7 +462,7 @@ impl Backend for Replica {
     }
 }
 
-/// Waits until the view holds `revision`.
+/// Waits until the catalog view holds `revision`.
 pub(crate) async fn reach(view: &View, revision: Revision) -> Result<(), CatalogError> {
     tokio::time::timeout(CATALOG_TIMEOUT, view.reach(revision))
         .await

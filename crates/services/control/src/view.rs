@@ -164,7 +164,7 @@ impl View {
         self.with(|store| store.get(key).cloned())
     }
 
-    /// The newest change that the view holds.
+    /// The newest change that the catalog view holds.
     #[must_use]
     pub fn revision(&self) -> Revision {
         self.with(Store::revision)
@@ -182,10 +182,10 @@ impl View {
         self.watchers.add(keys)
     }
 
-    /// Waits until the view holds the change at `revision`.
+    /// Waits until the catalog view holds the change at `revision`.
     pub async fn reach(&self, revision: Revision) {
         let mut wakeup = self.subscribe();
-        // The sender lives in this view, so the channel cannot close while we wait.
+        // The sender lives in this catalog view, so the channel cannot close while we wait.
         let _ = wakeup.wait_for(|seen| *seen >= revision).await;
     }
 
@@ -215,7 +215,7 @@ impl View {
         self.change(|store, _| store.advance(revision));
     }
 
-    /// Applies changes that lead from `since` to `revision`; does nothing when the view does not lie between the two.
+    /// Applies changes that lead from `since` to `revision`; does nothing when the catalog view does not lie between the two.
     pub(crate) fn follow(&self, since: Revision, revision: Revision, changes: &[Change]) {
         self.change(|store, log| {
             if since <= store.revision() && store.revision() < revision {

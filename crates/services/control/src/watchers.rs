@@ -1,4 +1,4 @@
-//! Subscriptions to parts of a view, so that a change wakes only the tasks that it concerns.
+//! Subscriptions to parts of a catalog view, so that a change wakes only the tasks that it concerns.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard};

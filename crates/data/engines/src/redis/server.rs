@@ -22,7 +22,7 @@ const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
 /// The program, account and supervisor program that all Redis members of a node share.
 #[derive(Debug, Clone)]
 pub struct RedisHost {
-    /// The program.
+    /// The engine's executable.
     pub install: RedisInstall,
     /// The OS account that the server runs as.
     pub account: EngineAccount,

@@ -12,8 +12,8 @@ use nix::unistd::{Group, User};
 
 use crate::confine::owners;
 
-/// Writes `passwd` and `group` to `folder`: those of the image, with the host's accounts in place of those with the same name or
-/// id.
+/// Writes `passwd` and `group` to `folder`: those of the container image, with the host's accounts in place of those with the same
+/// name or id.
 pub(super) fn write(image: &Path, folder: &Path, ids: &[(u32, u32)]) -> io::Result<()> {
     let mut users = Vec::new();
     let mut groups = Vec::new();
@@ -32,7 +32,7 @@ pub(super) fn write(image: &Path, folder: &Path, ids: &[(u32, u32)]) -> io::Resu
         groups.push(format!("{group}:x:{gid}:"));
     }
     for (name, own) in [("passwd", users), ("group", groups)] {
-        // An image may lack the file. The host's entries are then the only ones.
+        // A container image may lack the file. The host's entries are then the only ones.
         let theirs = fs::read_to_string(image.join("etc").join(name)).unwrap_or_default();
         let file = folder.join(name);
         fs::write(&file, merge(&own, &theirs))?;

@@ -100,8 +100,8 @@ pub(crate) fn enter(
         .open(&view.root)
         .map_err(during("open", &view.root))?;
     let image = PathBuf::from(format!("/proc/self/fd/{}", opened.as_raw_fd()));
-    // Build the mount tree over the engine root's own folder. It is known to exist, and the image stays reachable through the
-    // open descriptor.
+    // Build the mount tree over the engine root's own folder. It is known to exist, and the container image stays reachable through
+    // the open descriptor.
     let base = if view.is_of_host() {
         Path::new(BASE_ON_HOST)
     } else {

@@ -1,4 +1,4 @@
-//! Assembles the image and the shared host paths into one mount tree.
+//! Assembles the container image and the shared host paths into one mount tree.
 //!
 //! A folder of the host may have no mount point in the image, and nothing is written to an image. So where a mount point is
 //! missing, the folder above it is made anew in memory, and what the image has there is mounted into it piece by piece. No link
@@ -44,12 +44,12 @@ impl BindMount {
 pub(super) struct Skeleton<'a> {
     /// The empty tmpfs folder in which the tree is built.
     pub(super) base: &'a Path,
-    /// The image's folder.
+    /// The container image's folder.
     pub(super) image: &'a Path,
 }
 
 impl Skeleton<'_> {
-    /// Mounts the image, then the host paths.
+    /// Mounts the container image, then the host paths.
     pub(super) fn build(&self, shown: &[BindMount]) -> io::Result<()> {
         let mut needed: Vec<&BindMount> = shown
             .iter()
@@ -86,12 +86,12 @@ impl Skeleton<'_> {
                 make_place(&self.base.join(&at), true)?;
                 self.lay(&at, &below)?;
             }
-            // Any other entry of the image is left out, because a host path is mounted in its place.
+            // Any other entry of the container image is left out, because a host path is mounted in its place.
         }
         Ok(())
     }
 
-    /// Whether the image has a mount point for this bind mount, with no symlink in its path.
+    /// Whether the container image has a mount point for this bind mount, with no symlink in its path.
     fn has_place(&self, one: &BindMount) -> bool {
         let mut above = one.at.ancestors().skip(1);
         let kind =
@@ -103,7 +103,7 @@ impl Skeleton<'_> {
             })
     }
 
-    /// Adds one entry of the image to the tree. Devices and sockets are left out.
+    /// Adds one file or folder of the container image to the mount tree. Devices and sockets are left out.
     fn graft(&self, at: &Path, kind: FileType) -> io::Result<()> {
         let from = self.image.join(at);
         let to = self.base.join(at);

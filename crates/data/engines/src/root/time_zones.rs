@@ -16,8 +16,8 @@ use crate::zone_names::{ZoneSource, missing_zones};
 const ZONES: &str = "usr/share/zoneinfo";
 const OF_ROOT: &str = "zoneinfo-of-root";
 
-/// Builds a complete time zone folder in `made`, which the engine sees as `made_inside`. None where the image lacks no zone, or
-/// has no such folder: its engine then brings its own zones, or needs none.
+/// Builds a complete time zone folder in `made`, which the engine sees as `made_inside`. None where the container image lacks no
+/// zone, or has no such folder: its engine then brings its own zones, or needs none.
 pub(super) fn complete(
     image: &Path,
     made: &Path,
@@ -66,8 +66,8 @@ pub(super) fn complete(
     }))
 }
 
-/// Symlinks the entries of one of the image's time zone folders into `zones`. Folders that must receive a missing zone are not
-/// linked, so nothing is written through a symlink.
+/// Symlinks the entries of one of the container image's time zone folders into `zones`. Folders that must receive a missing zone
+/// are not linked, so nothing is written through a symlink.
 fn link_folder(
     own: &Path,
     zones: &Path,

@@ -112,7 +112,7 @@ impl Follower {
             }
         }
         let former = std::mem::replace(&mut layers.bases, vec![Base { pages, map }]);
-        // Release the lock before dropping the former view, since freeing its cache is slow.
+        // Release the lock before dropping the former read view, since freeing its cache is slow.
         drop((layers, former));
         Ok(self.overlay.shrink()?)
     }
@@ -160,7 +160,7 @@ impl Follower {
         Ok(())
     }
 
-    /// The reader's local pages that the view has caught up with, each with its page in the view. Only pages written after
+    /// The reader's local pages that the read view has caught up with, each with its page in the view. Only pages written after
     /// `since` are compared.
     fn caught_up(
         &self,

@@ -109,7 +109,7 @@ impl SegmentHost {
             let records_from = self.holds.records_from(&cell.id.volume);
             let up_to = state.core.coalescible(records_from.unwrap_or(vdl).min(vdl));
             let points = self.holds.points(&cell.id.volume);
-            // Old page versions must be dropped when their views end, even if no new records arrive.
+            // Old page versions must be dropped when their read views end, even if no new records arrive.
             let is_held = |point: &Lsn| points.contains(point);
             if up_to <= state.core.base() && state.kept_for.iter().all(is_held) {
                 return;

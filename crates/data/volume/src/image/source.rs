@@ -83,7 +83,7 @@ impl PageSource {
         }
     }
 
-    /// All pages of the view that may be something else than zeros.
+    /// All pages of the read view that may be something else than zeros.
     #[must_use]
     pub fn listed(&self) -> &PageRuns {
         &self.listed

@@ -3,7 +3,7 @@
 //! ```text
 //! "QRTREDOL" [version 4] [bytes of a page 4] [pages of a group 8] [number 8] [after 8] [bytes 4] [volume]
 //! [1] [bytes 4] [record]             each record, in the order of the log
-//! [2] [LSN 8] [milliseconds 8]       a moment: what stands before was complete then
+//! [2] [LSN 8] [milliseconds 8]       a time mark: all earlier records were complete then
 //! [0] [records 8] [end 8] [xxh3 8]   the end: how many records, the last moment's LSN, the sum over all before it
 //! ```
 //!
@@ -143,7 +143,7 @@ impl<W: Write> RedoWriter<W> {
                 self.last = record.header.lsn;
             }
             RedoEntry::TimeMark(time_mark) => {
-                assert_eq!(time_mark.lsn, self.last, "a moment ends what is complete");
+                assert_eq!(time_mark.lsn, self.last, "a time mark follows complete records");
                 self.add(&[TIME_MARK])?;
                 self.add(&time_mark.lsn.0.to_le_bytes())?;
                 self.add(&time_mark.at.0.to_le_bytes())?;
@@ -177,7 +177,7 @@ impl<W: Write> RedoWriter<W> {
     /// # Errors
     /// When it cannot be written.
     pub fn finish(mut self) -> Result<W, RedoError> {
-        let end = self.end().expect("a moment stands at the end of a file");
+        let end = self.end().expect("a file ends with a time mark");
         self.add(&[END])?;
         self.add(&self.records.to_le_bytes())?;
         self.add(&end.lsn.0.to_le_bytes())?;

@@ -175,7 +175,7 @@ impl Outgoing {
 
     fn append(&mut self, page: PageId, change: Change, is_point: bool) -> Lsn {
         let allocated = self.core.allocate(page, is_point);
-        let (group, header) = allocated.expect("room and groups were looked at before");
+        let (group, header) = allocated.expect("space and groups were checked before");
         let change = if self.compresses {
             change.compressed()
         } else {

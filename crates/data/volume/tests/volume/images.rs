@@ -30,7 +30,7 @@ fn write_round(volume: &Volume, round: u64) {
     }
 }
 
-/// Reads all of a view's pages, one by one.
+/// Reads all of a read view's pages, one by one.
 fn all_of(pages: &impl Pages) -> BTreeMap<u64, Bytes> {
     let read = |page| (page, pages.read(PageId(page)).unwrap());
     let all = (0..PAGES + 10).map(read);

@@ -16,7 +16,7 @@ struct Engine {
     title: &'static str,
     /// Its name in `quorate engine list`.
     name: &'static str,
-    /// The package that brings it, if Debian 12 has one, and an image with it.
+    /// The package that brings it, if Debian 12 has one, and a container image with it.
     sources: (Option<&'static str>, &'static str),
     /// The engine's versions that are installed on the host itself, rather than added from images.
     own: Result<Vec<String>, EngineError>,

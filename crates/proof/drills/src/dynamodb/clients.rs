@@ -1,4 +1,4 @@
-//! The drill's clients, and the history that they record.
+//! The drill's clients, and the operation history that they record.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -78,7 +78,7 @@ impl Clients {
         }
     }
 
-    /// Microseconds on the history's clock.
+    /// Microseconds since the workload began.
     pub(crate) fn now_us(&self) -> u64 {
         micros(self.begun)
     }

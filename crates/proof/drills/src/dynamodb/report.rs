@@ -16,7 +16,7 @@ use crate::dynamodb::clients::{DynamoDbHistory, EventualRead};
 use crate::fault::Fault;
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT, seconds};
 
-/// The timestamps of a drill's phases, on the history's clock.
+/// The times of a drill's phases, counted from when the workload began.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct TableFaultTimes {
     pub(crate) begun_us: u64,

@@ -91,7 +91,7 @@ impl Probe {
             recorder: workload.recorder(),
             readings: readings.clone(),
         };
-        // The channel needs no bound: it holds at most the samples of one trial.
+        // The channel needs no bound: it holds at most the samples of one fault trial.
         let (missed, to_chase) = mpsc::unbounded_channel();
         let mut readers = JoinSet::new();
         readers.spawn(client().sample(missed));

@@ -98,7 +98,7 @@ impl Trial {
     }
 
     /// Waits, up to a timeout, for an acknowledged write on each probe whose write guarantee matches `is_due`. The checker
-    /// evaluates the history later.
+    /// evaluates the operation history later.
     async fn await_writes(&self, is_due: fn(Writes) -> bool) {
         let due = self.probes().filter(|p| is_due(p.promise().writes));
         let workloads = due.map(|probe| &probe.workload);

@@ -11,7 +11,7 @@ use super::promise::{Loses, Promise, Writes};
 use super::report::{Measured, RowReport, span};
 use super::row::Row;
 
-/// The timestamps of a trial's steps, on the history's clock.
+/// The times of a fault trial's steps, counted from when the workload began.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct ProbeTimes {
     /// The fault is about to be injected.
@@ -184,7 +184,7 @@ impl Observed {
             .then(|| format!("{writes} writes and {reads} reads failed"))
     }
 
-    /// A footnote for a row: it explains a write outage whose length the trial chose, or a guarantee that has no column.
+    /// A footnote for a row: it explains a write outage whose length the fault trial chose, or a guarantee that has no column.
     fn note(&self, parts: &[Observed]) -> Option<String> {
         let ProbeTimes {
             down_us, mend_us, ..

@@ -29,7 +29,7 @@ impl Recorder {
         }
     }
 
-    /// Microseconds since the history's start.
+    /// Microseconds since the workload began.
     pub(crate) fn now_us(&self) -> u64 {
         u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX)
     }

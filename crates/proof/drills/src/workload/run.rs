@@ -35,7 +35,7 @@ impl Default for WorkloadConfig {
     }
 }
 
-/// Clients at work. Dropping it ends them without a history.
+/// Clients at work. Dropping it ends them without an operation history.
 pub struct Workload {
     recorder: Arc<Recorder>,
     stop: watch::Sender<bool>,
@@ -67,7 +67,7 @@ impl Workload {
         }
     }
 
-    /// Microseconds on the history's clock.
+    /// Microseconds since the workload began.
     #[must_use]
     pub fn now_us(&self) -> u64 {
         self.recorder.now_us()
@@ -88,7 +88,7 @@ impl Workload {
         self.recorder.history()
     }
 
-    /// Tells the clients to stop, waits until the last write has ended, and returns the history.
+    /// Tells the clients to stop, waits until the last write has ended, and returns the operation history.
     pub async fn stop(mut self) -> History {
         self.stop.send_replace(true);
         while let Some(ended) = self.clients.join_next().await {

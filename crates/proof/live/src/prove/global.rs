@@ -12,7 +12,7 @@ use super::Prover;
 use super::stage::Stage;
 use crate::drill::{LiveGlobalTable, TableLedger};
 
-/// Runs the global table's trial in two regions, and reports its result.
+/// Runs the global table's fault trial in two regions, and reports its result.
 pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
     let row = Row::GlobalTable;
     let table = LiveGlobalTable::create(&stage.layout).await?;

@@ -1,4 +1,4 @@
-//! The scenarios that test a planned change, such as a switchover. Each runs in its own trial.
+//! The scenarios that test a planned change, such as a switchover. Each runs in its own fault trial.
 
 use std::time::Duration;
 

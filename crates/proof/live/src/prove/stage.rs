@@ -55,7 +55,7 @@ impl Stage {
         Ok(())
     }
 
-    /// Starts the nodes that an unfinished trial left down, and waits for their copies.
+    /// Starts the nodes that an unfinished fault trial left down, and waits for their copies.
     pub(super) async fn revive(&self) -> anyhow::Result<()> {
         let mut down = ask_control(&self.layout, &ZoneAction::List).await?;
         down.retain(|row| row.pid.is_none());

@@ -1,4 +1,4 @@
-//! Each finished recovery extends the previous one's history, and ends at a consistency point of a log without gaps.
+//! Each finished recovery extends the previous one's truncation history, and ends at a consistency point of a log without gaps.
 
 use std::collections::BTreeMap;
 

@@ -30,7 +30,7 @@ pub enum Breach {
     ViewBehind {
         /// The highest acknowledged LSN.
         acknowledged: Lsn,
-        /// The view's read point.
+        /// The read view's read point.
         view: Lsn,
     },
     /// A recovery's list of log truncation points does not extend the previous recovery's.

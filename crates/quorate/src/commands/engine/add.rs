@@ -92,7 +92,7 @@ impl Adding<'_> {
         self.note(found, &limits, &root, None)
     }
 
-    /// Unpacks an image and keeps it, if there is an engine in it that works.
+    /// Unpacks a container image and keeps it, if there is an engine in it that works.
     async fn add_image(
         &self,
         growing: GrowingRoot,

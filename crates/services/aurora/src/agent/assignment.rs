@@ -25,7 +25,7 @@ pub(super) struct Assignment {
 }
 
 impl Assignment {
-    /// Reads the local view; none when no cluster has a member with this resource id.
+    /// Reads the local catalog view; none when no cluster has a member with this resource id.
     pub(super) fn at(
         catalog: &Catalog,
         resource_id: &str,

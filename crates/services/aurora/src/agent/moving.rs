@@ -101,7 +101,7 @@ impl Member {
         let epoch = assignment.epoch();
         moving.under_way.spawn(async move {
             steps.take(MountStep::OpenView(layout.clone())).await?;
-            // Check that the writer is unchanged: a replaced writer would report a log position behind the view's.
+            // Check that the writer is unchanged: a replaced writer would report a log position behind the read view's.
             let newest = host.base.catalog.read::<Cluster>(&cluster).await?;
             if newest.is_none_or(|newest| newest.record.epoch != epoch) {
                 return Err(StepError::Host(String::from(

@@ -70,7 +70,7 @@ impl Member {
         }
         mount.moving = None;
         engine.part = Part::Writes;
-        // Clear the cached member list, so that the next round gives the engine a writer's configuration.
+        // Clear the cached member list, so that the next supervision round gives the engine a writer's configuration.
         engine.members.clear();
         let server = engine.server.clone();
         if let Err(error) = reader.finish_promotion().await {

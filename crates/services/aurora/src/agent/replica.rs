@@ -51,7 +51,7 @@ impl Member {
         if let Some(engine) = &mut self.engine {
             engine.part = Part::Writes;
             engine.is_demoted = false;
-            // Clear the cached member list, so that the next round gives the engine a writer's configuration.
+            // Clear the cached member list, so that the next supervision round gives the engine a writer's configuration.
             engine.members.clear();
         }
         self.open_endpoints(assignment, server).await

@@ -137,7 +137,7 @@ impl Member {
             recorder.period().0,
             &figures,
         );
-        // Skip the rest in the first round, so as not to delay the client that the engine was started for.
+        // Skip the rest in the first supervision round, so as not to delay the client that the engine was started for.
         if is_first {
             return Ok(());
         }

@@ -245,7 +245,7 @@ impl Member {
         Ok(following.streams)
     }
 
-    /// Swaps the serving engine and its replacement. The next round updates the catalog, and so the endpoints.
+    /// Swaps the serving engine and its replacement. The next supervision round updates the catalog, and so the endpoints.
     async fn switch_to(&mut self, assignment: &Assignment, sibling: &mut Sibling) {
         tracing::info!(member = %assignment.name(), took = ?sibling.since.elapsed(), "the reader's successor takes the new connections");
         let successor = std::mem::replace(&mut sibling.engine, self.engine.take());

@@ -23,7 +23,8 @@ use crate::agent::member::Member;
 use crate::agent::upgraded;
 
 impl Member {
-    /// Runs one round of an upgrade while the old version serves. Returns true if the server was stopped for the upgrade.
+    /// Runs one supervision round of an upgrade while the old version serves. Returns true if the server was stopped for the
+    /// upgrade.
     pub(super) async fn keep_upgrade(
         &mut self,
         assignment: &Assignment,
@@ -114,7 +115,7 @@ impl Member {
         Ok(())
     }
 
-    /// Runs one round of an upgrade while the writer's server is stopped.
+    /// Runs one supervision round of an upgrade while the writer's server is stopped.
     pub(super) async fn go_on_upgrading(
         &mut self,
         assignment: &Assignment,

@@ -127,8 +127,8 @@ async fn make_segments(
     layout: &Layout,
     stored: &Stored<Volume>,
 ) -> Result<(), CatalogError> {
-    // A starting node's view is stale, so act only on the newest record. A stale one could make an empty copy pass for a lost
-    // one, or current copies pass for replaced ones.
+    // A starting node's catalog view is stale, so act only on the newest record. A stale one could make an empty copy pass for a
+    // lost one, or current copies pass for replaced ones.
     let makes = makes_some(&stored.record, &layout.volume, &host.base.config.node);
     let newest = match makes || host.segments.removes_some(layout) {
         true => newest(host, &layout.volume).await?,

@@ -15,7 +15,7 @@ pub struct ForkOf<'a> {
     pub volume: &'a str,
     /// The source volume's record.
     pub record: &'a Volume,
-    /// The id of the view that pins the source's pages at the fork point.
+    /// The id of the read view that pins the source's pages at the fork point.
     pub view: u64,
     /// Each protection group's complete LSN at the fork point; not empty.
     pub complete: &'a BTreeMap<GroupIndex, Complete>,

@@ -30,15 +30,15 @@ pub struct TrialFacts<'a> {
     pub bases: &'a [Base<Lsn>],
     /// When the cluster was created.
     pub created_at: UnixMillis,
-    /// Time between two trials; 0: there are none.
+    /// Time between two trial restores; 0: there are none.
     pub every_ms: u64,
     /// Whether the cluster's log is archived. It is not once the cluster is being deleted.
     pub is_backed_up: bool,
     /// Whether the cluster is available and its writer serves.
     pub is_readable: bool,
-    /// The nodes that could run a trial, alive or not.
+    /// The nodes that could run a trial restore, alive or not.
     pub nodes: &'a [NodeId],
-    /// The writer's node, which runs a trial only if no other node can.
+    /// The writer's node, which runs a trial restore only if no other node can.
     pub writer: Option<&'a NodeId>,
     /// The nodes that renew their sessions.
     pub alive: &'a BTreeSet<NodeId>,
@@ -49,13 +49,13 @@ pub struct TrialFacts<'a> {
 /// The scheduler's decision about a cluster's trial restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TrialDecision {
-    /// A trial is running, or none is due.
+    /// A trial restore is running, or none is due.
     Wait,
-    /// The running trial is not needed any more, and ends without a result.
+    /// The running trial restore is not needed any more, and ends without a result.
     Cancel,
-    /// The running trial is abandoned for this reason.
+    /// The running trial restore is abandoned for this reason.
     Abandon(String),
-    /// A trial begins.
+    /// A trial restore begins.
     Begin {
         /// The node that runs it.
         node: NodeId,
@@ -94,8 +94,8 @@ pub fn decide_trial(facts: &TrialFacts<'_>) -> TrialDecision {
     }
 }
 
-/// Chooses a trial's node, avoiding the writer's. Rotates after each trial that did not pass, as the cause may be local to a
-/// node.
+/// Chooses a trial restore's node, avoiding the writer's. Rotates after each trial that did not pass, as the cause may be local to
+/// a node.
 fn choose_node(facts: &TrialFacts<'_>) -> Option<NodeId> {
     let alive = facts.nodes.iter().filter(|n| facts.alive.contains(*n));
     let (writer, others): (Vec<_>, Vec<_>) = alive.partition(|n| Some(*n) == facts.writer);
@@ -152,7 +152,7 @@ pub struct Compared {
     pub pages: u64,
     /// The compared percentage of the volume; none if all of it was compared.
     pub percent: Option<u64>,
-    /// The first page of the next trial's range.
+    /// The first page of the next trial restore's range.
     pub next_page: PageId,
 }
 
@@ -163,7 +163,7 @@ pub enum TrialOutcome {
     Passed(Compared),
     /// An object is missing or damaged, or the pages differ.
     Failed(String),
-    /// The trial could not finish, which says nothing about the backup.
+    /// The trial restore could not finish, which says nothing about the backup.
     Abandoned(String),
 }
 

@@ -108,7 +108,7 @@ pub fn alarm_name(arn: &str) -> Option<&str> {
     (arn.starts_with("arn:aws:cloudwatch:") && !name.is_empty()).then_some(name)
 }
 
-/// The state of one of the region's alarms, from this gateway's local view.
+/// The state of one of the region's alarms, from this gateway's local catalog view.
 ///
 /// # Errors
 /// When its record cannot be read.

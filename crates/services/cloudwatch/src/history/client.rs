@@ -19,7 +19,7 @@ use quorate_region::transport::Caller;
 use crate::history::replica::{CALL_TIMEOUT, NEWEST, READ, WRITE};
 use crate::refusal::invalid_combination;
 
-/// The history of one region.
+/// The metric history of one region.
 pub struct MetricHistory {
     /// Its samples are sent by [`MetricHistory::send_samples`].
     pub recorder: Recorder,

@@ -1,4 +1,4 @@
-//! A voter serves its copy of the history, and fills that copy's gaps from the other zones.
+//! A voter serves its copy of the metric history, and fills that copy's gaps from the other zones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

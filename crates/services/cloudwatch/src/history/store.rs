@@ -1,4 +1,4 @@
-//! One voter's copy of the history: a folder with a file for each hour. Every method blocks.
+//! One voter's copy of the metric history: a folder with a file for each hour. Every method blocks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -12,7 +12,7 @@ use crate::history::hour::{HourFile, NEWEST, bucket_of};
 
 pub(super) const HOUR_S: u64 = 3_600;
 pub(crate) const KEPT_S: u64 = 15 * 24 * HOUR_S;
-/// The size limit of the history. Beyond it, the oldest hours are deleted early.
+/// The size limit of the metric history. Beyond it, the oldest hours are deleted early.
 const BYTES_MAX: u64 = 1 << 30;
 /// The limits on an hour's file size and on the number of series, beyond which custom metrics are refused.
 const HOUR_BYTES_MAX: u64 = 4 << 20;

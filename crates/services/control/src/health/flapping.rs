@@ -35,7 +35,7 @@ pub(super) struct FlapWatch {
 }
 
 impl FlapWatch {
-    /// Records a round, and returns the verdict on the link.
+    /// Records a health check round, and returns the verdict on the link.
     pub(super) fn note(&mut self, peers: Peers) -> Link {
         if peers == Peers::Silent {
             self.outages += u32::from(self.answered_rounds > 0);

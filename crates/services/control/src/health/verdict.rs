@@ -1,4 +1,4 @@
-//! Which fault, if any, the probes of a round show. Pure.
+//! Which fault, if any, the probes of a health check round show. Pure.
 
 use serde::{Deserialize, Serialize};
 
@@ -39,12 +39,12 @@ pub(super) enum Standing {
     Steady,
 }
 
-/// One voter's answers in one round.
+/// One voter's answers in one health check round.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct PeerProbe {
     /// Whether it has a local fault; none if the small call was not answered.
     pub(super) has_local_fault: Option<bool>,
-    /// Whether the peer's latest reply, in any round, reported no local fault.
+    /// Whether the peer's latest reply, in any health check round, reported no local fault.
     pub(super) was_sound: bool,
     /// Whether its answers took long enough for a packet to have been lost.
     pub(super) is_slow: bool,
@@ -66,7 +66,7 @@ pub(super) fn decide_fault(local: Option<Fault>, peers: &[PeerProbe]) -> Option<
     if local.is_some() && all(|peer| peer.has_local_fault == Some(false)) {
         return local;
     }
-    // A host that loses packets rarely gets all replies within one round, so use each peer's latest reply.
+    // A host that loses packets rarely gets all replies within one health check round, so use each peer's latest reply.
     if local == Some(Fault::LosesPackets) {
         return local.filter(|_| all(|peer| peer.was_sound));
     }
@@ -119,7 +119,7 @@ pub(super) struct Debounce {
 }
 
 impl Debounce {
-    /// Takes in a round's result. True if the verdict has changed.
+    /// Takes in a health check round's result. True if the verdict has changed.
     pub(super) fn flips(&mut self, is_faulty: bool) -> bool {
         if is_faulty == self.is_faulty {
             self.contrary_rounds = 0;

@@ -13,7 +13,7 @@ use super::settings::{apply, sending_action, shown};
 use crate::model::{Checkpoint, Mapping};
 
 const MAPPINGS_MAX: usize = 1_000;
-/// The UUID prefix that distinguishes our mappings from the forwarded endpoint's, also on a gateway whose view is behind.
+/// The UUID prefix that distinguishes our mappings from the forwarded endpoint's, also on a gateway whose catalog view is behind.
 const UUID_PREFIX: &str = "0ddb0ddb";
 
 pub(super) struct Request<'a> {

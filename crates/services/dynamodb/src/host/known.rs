@@ -33,8 +33,8 @@ pub(crate) struct Known {
 }
 
 impl Known {
-    /// Refreshes from the view, and returns the scope to reconcile. A change concerns only its table at first. The next routine
-    /// pass covers all partitions once.
+    /// Refreshes from the catalog view, and returns the scope to reconcile. A change concerns only its table at first. The next
+    /// routine pass covers all partitions once.
     pub(crate) fn refresh(
         &mut self,
         catalog: &Catalog,

@@ -381,7 +381,7 @@ impl PartitionHost {
         Ok(scope)
     }
 
-    /// The local replicas, running or only on disk, that this node's view does not place here.
+    /// The local replicas, running or only on disk, that this node's catalog view does not place here.
     fn unplaced(&self, known: &Known) -> Vec<PartitionNumber> {
         let running = self
             .replicas

@@ -1,6 +1,6 @@
 //! Removing replicas that no record names any more: of tables that were deleted, perhaps while this node was down.
 //!
-//! Invariant: nothing is removed on the word of this node's view alone. The view may be behind the logs of the partitions:
+//! Invariant: nothing is removed on the word of this node's catalog view alone. The view may be behind the logs of the partitions:
 //! a split is applied here before its record is seen here, and a replica that forgets what it voted for and wrote down can
 //! cost the group an acknowledged write.
 

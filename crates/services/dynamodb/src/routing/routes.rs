@@ -135,7 +135,7 @@ impl Routes {
         }
     }
 
-    /// The table of that name, from the current view.
+    /// The table of that name, from the current catalog view.
     ///
     /// # Errors
     /// `Unreadable` when this build cannot read a record.

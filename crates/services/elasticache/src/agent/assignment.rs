@@ -70,7 +70,7 @@ impl AgentHost {
         Ok(placed)
     }
 
-    /// The cache of a member, as the local view has it, while the member is placed here.
+    /// The cache of a member, as the local catalog view has it, while the member is placed here.
     pub(crate) fn cache_of(&self, id: &MemberId) -> Result<Option<Stored<Cache>>, CatalogError> {
         Ok(self
             .catalog

@@ -296,8 +296,8 @@ impl Member {
         Ok(Progress::Done)
     }
 
-    /// Whether the local view is known to be stale, with another primary in the newest record. On a node that has just started,
-    /// an engine could otherwise replicate from a replaced primary, perhaps one that this member replaced.
+    /// Whether the local catalog view is known to be stale, with another primary in the newest record. On a node that has just
+    /// started, an engine could otherwise replicate from a replaced primary, perhaps one that this member replaced.
     async fn sees_the_past(&self, cache: &Stored<Cache>, shard: &Shard) -> bool {
         // Without a catalog quorum, no newer record can exist.
         let Ok(newest) = self.host.catalog.read::<Cache>(&cache.id).await else {

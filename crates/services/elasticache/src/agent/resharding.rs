@@ -132,7 +132,7 @@ impl Member {
         let Some(own) = nodes.iter().find(|node| node.myself) else {
             return Ok(());
         };
-        // A host that has just started has a stale view: the slots may have gone elsewhere since.
+        // A host that has just started has a stale catalog view: the slots may have gone elsewhere since.
         if !self.has_newest_topology(cache).await? {
             return Ok(());
         }

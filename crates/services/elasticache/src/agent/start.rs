@@ -281,7 +281,7 @@ impl Member {
         // Tell the engine its zone, for clients that prefer replicas in their own. A failure is not fatal.
         let zone = self.host.config.node.zone().to_string();
         if tells_zone && let Err(error) = running.set_config("availability-zone", &zone).await {
-            tracing::warn!(%error, "an engine does not tell clients its zone");
+            tracing::warn!(%error, "an engine does not report its zone to clients");
         }
         Ok((Server::Redis(Box::new(running)), Some(accounts)))
     }

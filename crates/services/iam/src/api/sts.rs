@@ -25,7 +25,7 @@ use crate::session::{Session, TOKEN_BYTES_MAX};
 const NAMESPACE: &str = "https://sts.amazonaws.com/doc/2011-06-15/";
 const HOUR_S: u64 = 3_600;
 
-/// The token service. It reads only local views, so it works without a quorum.
+/// The token service. It reads only local catalog views, so it works without a quorum.
 pub struct StsService {
     /// The keys and roles.
     pub directory: Arc<Directory>,

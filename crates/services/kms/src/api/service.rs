@@ -38,7 +38,7 @@ impl KmsService {
         }
     }
 
-    /// As `read`, with a view that is up to date: no gateway uses a key that another one has disabled.
+    /// As `read`, with a catalog view that is up to date: no gateway uses a key that another one has disabled.
     async fn read_fresh<'a>(
         &'a self,
         parsed: &'a Parsed<'a, Self>,

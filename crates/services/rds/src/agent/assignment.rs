@@ -32,7 +32,7 @@ pub(crate) struct Assignment {
 }
 
 impl Assignment {
-    /// Reads the local view; none when no instance has this resource id.
+    /// Reads the local catalog view; none when no instance has this resource id.
     pub(crate) fn at(
         catalog: &Catalog,
         resource_id: &str,

@@ -40,7 +40,7 @@ pub(super) async fn receive_rest(instance: &Instance, server: &Server) {
             Ok(true) => sleep(POLL_EVERY).await,
             Ok(false) => return,
             Err(error) => {
-                return tracing::debug!(%error, "a standby does not tell whether it still receives");
+                return tracing::debug!(%error, "a standby does not report whether it still receives");
             }
         }
     }

@@ -48,8 +48,8 @@ pub(crate) fn free_port(ip: IpAddr) -> Option<SocketAddr> {
 }
 
 impl Member {
-    /// Writes where the engine listens, when the catalog has it otherwise. Checked in every round: the write at the start may
-    /// have failed, and no replica can follow an engine without an address.
+    /// Writes where the engine listens, when the catalog has it otherwise. Checked in every supervision round: the write at the
+    /// start may have failed, and no replica can follow an engine without an address.
     pub(crate) async fn note_address(
         &self,
         assignment: &Assignment,

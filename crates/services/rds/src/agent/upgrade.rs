@@ -28,7 +28,8 @@ use crate::model::{
 use crate::parameters::WantedParameters;
 
 impl Member {
-    /// Runs one round of an upgrade while the old version serves. Returns true if the server was stopped for the upgrade.
+    /// Runs one supervision round of an upgrade while the old version serves. Returns true if the server was stopped for the
+    /// upgrade.
     pub(super) async fn keep_upgrade(
         &mut self,
         assignment: &Assignment,

@@ -91,7 +91,7 @@ fn plan(
     }
 }
 
-/// Chooses a trial's node, if possible outside the primary's zone, to disturb the primary least.
+/// Chooses a trial restore's node, if possible outside the primary's zone, to disturb the primary least.
 fn place(world: &World, instance: &Instance) -> Option<quorate_base::NodeId> {
     let version = &instance.settings.engine_version;
     let busy: Vec<_> = instance.topology.primary_zone().into_iter().collect();

@@ -1,7 +1,7 @@
 //! The reserve that engines leave on a node's disk, for the catalog and the replicated logs.
 //!
 //! ```text
-//!   free, in reserves   2      a standby takes over from a primary without room
+//!   free, in reserves   2      a standby takes over from a primary without space
 //!                       1.5    temporary files end here; clients write again from here on
 //!                       1      clients read only
 //!                       0.5    followers start again

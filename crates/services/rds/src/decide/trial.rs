@@ -9,7 +9,7 @@ use crate::model::{ChecksumOrder, ChecksumOutcome, Restore};
 
 /// The time limit for computing checksums on the primary: its snapshot keeps old rows from being removed.
 const READ_MAX_MS: u64 = 120_000;
-/// How long a trial waits for checksums and for their log. A node of an earlier version takes none.
+/// How long a trial restore waits for checksums and for their log. A node of an earlier version takes none.
 const WAIT_MAX_MS: u64 = 600_000;
 
 /// The next step towards a trial restore that is due.

@@ -47,7 +47,7 @@ pub struct InstanceBackup {
     /// The last successful trial restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proved: Option<Proved>,
-    /// The checksums for the trial that is due or under way.
+    /// The checksums for the trial restore that is due or under way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checksums: Option<ChecksumOrder>,
     /// Where the next checksum run continues, if the data is too large for one run.

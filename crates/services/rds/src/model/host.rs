@@ -20,7 +20,7 @@ pub struct Host {
     /// The libraries that groups may have servers load and that are not installed there, by PostgreSQL's version.
     #[serde(default)]
     pub missing_libraries: BTreeMap<String, Vec<String>>,
-    /// The versions of programs whose users cannot log in with IAM tokens there, with the reason.
+    /// The versions of engine programs whose users cannot log in with IAM tokens there, with the reason.
     #[serde(default)]
     pub without_tokens: BTreeMap<String, String>,
     /// Whether the node reads snapshots stored in shared data files (packs), and knows which packs must stay when one is removed.
@@ -49,9 +49,9 @@ pub struct Host {
 /// An engine that a host can run.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct EngineVersion {
-    /// The program: `postgres`, `mysql` or `mariadb`.
+    /// The engine program: `postgres`, `mysql` or `mariadb`.
     pub engine: String,
-    /// The program's version, as in `15.18`.
+    /// The engine program's version, as in `15.18`.
     pub version: String,
 }
 
@@ -89,7 +89,7 @@ pub struct EngineParameters {
 }
 
 impl Host {
-    /// Whether the host has this version of a program.
+    /// Whether the host has this version of an engine program.
     #[must_use]
     pub fn has(&self, program: &str, version: &str) -> bool {
         self.versions(program).any(|present| present == version)
@@ -101,7 +101,7 @@ impl Host {
         version_for(program, version, self.versions(program.name())).is_some()
     }
 
-    /// The versions of a program that the host has.
+    /// The versions of an engine program that the host has.
     pub(crate) fn versions(&self, program: &str) -> impl Iterator<Item = &str> {
         let engines = self.engines.iter().filter(move |e| e.engine == program);
         engines.map(|engine| engine.version.as_str())

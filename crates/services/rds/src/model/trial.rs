@@ -29,7 +29,7 @@ pub struct Proved {
     pub took_ms: u64,
 }
 
-/// The request to the primary's agent for the checksums of the next trial. It stays until that trial is over.
+/// The request to the primary's agent for the checksums of the next trial restore. It stays until that trial is over.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChecksumOrder {
     /// When it was made.
@@ -45,7 +45,7 @@ pub struct ChecksumOrder {
 pub enum ChecksumOutcome {
     /// The checksums are in the archive.
     Taken(TakenChecksums),
-    /// No checksums could be taken, for this reason. The trial runs without them.
+    /// No checksums could be taken, for this reason. The trial restore runs without them.
     Failed(String),
 }
 

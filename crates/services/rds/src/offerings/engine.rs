@@ -163,7 +163,7 @@ impl ApiEngine {
         }
     }
 
-    /// The program that a host needs at least to run it, and gets from Debian's packages.
+    /// The engine program that a host needs at least to run it, and gets from Debian's packages.
     #[must_use]
     pub fn packaged_program(self) -> Program {
         let programs = self.programs();
@@ -212,7 +212,7 @@ fn aurora_beginning(version: &str) -> Option<&'static str> {
         .find(|beginning| version.starts_with(beginning))
 }
 
-/// Aurora's own part of one of AWS's versions, as in `3.08.0`. A version that names its program stays whole.
+/// Aurora's own part of one of AWS's versions, as in `3.08.0`. A version that names its engine program stays whole.
 #[must_use]
 pub fn aurora_version(told: &str) -> &str {
     told.split_once(AURORA_MARK)
@@ -232,7 +232,7 @@ pub fn program_version(engine_version: &str) -> &str {
     marked(engine_version).map_or(engine_version, |(_, _, version)| version)
 }
 
-/// Splits a version that names its program into the prefix, the separator and the program's version.
+/// Splits a version that names its engine program into the prefix, the separator and the program's version.
 fn marked(engine_version: &str) -> Option<(&str, &'static str, &str)> {
     let mut marks = [MARIADB_MARK, MYSQL_MARK].into_iter();
     marks.find_map(|mark| {
@@ -269,7 +269,7 @@ pub fn version_asked(engine_version: &str, asked: Option<&str>) -> Option<String
 /// Whether a request for a version asks to go back from the one that users are told.
 #[must_use]
 pub fn is_downgrade(told: &str, asked: &str) -> bool {
-    // Versions that another program stands in for have no order here.
+    // Versions that another engine program stands in for have no order here.
     aurora_beginning(told).is_none()
         && Program::of_version(told) != Program::Mariadb
         && asked != major_of(told)

@@ -1,4 +1,5 @@
-//! Notices to the owner of a new database about the program that runs it, where that is not the one that the request suggests.
+//! Notices to the owner of a new database about the engine program that runs it, where that is not the one that the request
+//! suggests.
 
 use quorate_postgres::MODULE_MAJORS;
 
@@ -15,8 +16,8 @@ pub fn lacks_modules(engine_version: &str) -> bool {
     majors.is_some_and(|majors| major.is_ok_and(|major| !majors.contains(&major)))
 }
 
-/// The message of an event for a new instance or cluster; none where the program is what users expect. `told` is the version that
-/// the API reports.
+/// The message of an event for a new instance or cluster; none where the engine program is what users expect. `told` is the version
+/// that the API reports.
 #[must_use]
 pub fn version_notice(engine_version: &str, told: &str) -> Option<String> {
     let of_program = program_notice(engine_version);

@@ -159,7 +159,7 @@ const MYSQL: Traits = Traits {
 };
 
 impl Program {
-    /// The facts in which this program differs from the others.
+    /// The properties that differ between PostgreSQL, MySQL and MariaDB.
     #[must_use]
     pub fn traits(self) -> &'static Traits {
         match self {
@@ -205,7 +205,7 @@ impl Program {
         self.traits().page_bytes
     }
 
-    /// Hashes a password into the form that this program stores.
+    /// Hashes a password into the form that this engine program stores.
     #[must_use]
     pub fn verifier(self, password: &str) -> PasswordVerifier {
         (self.traits().verifier)(password)

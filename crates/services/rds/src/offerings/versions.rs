@@ -27,7 +27,7 @@ pub fn series_of(program: Program, version: &str) -> String {
         .join(".")
 }
 
-/// Which of a host's versions of a program runs data that `recorded` ran: the same one where it is there, else the newest
+/// Which of a host's versions of an engine program runs data that `recorded` ran: the same one where it is there, else the newest
 /// that shares its data format, be it newer or older. None when there is none.
 #[must_use]
 pub fn version_for<'v>(
@@ -69,7 +69,7 @@ pub fn is_major_upgrade(engine: &str, from: &str, to: &str) -> bool {
 }
 
 /// Whether data of one version is of another format than that of the other one. A major version of `aurora-mysql` has
-/// several series of programs below it.
+/// several series of engine programs below it.
 #[must_use]
 pub fn is_of_other_format(engine: &str, one: &str, other: &str) -> bool {
     if engine != ApiEngine::AuroraMysql.name() {

@@ -83,7 +83,7 @@ impl SecretsService {
         })
     }
 
-    /// As `read`, with a view that is up to date.
+    /// As `read`, with a catalog view that is up to date.
     async fn read_fresh<'a>(
         &'a self,
         parsed: &'a Parsed<'a, Self>,

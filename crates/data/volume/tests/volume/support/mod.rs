@@ -317,7 +317,7 @@ impl Region {
         }
     }
 
-    /// A view with all that was acknowledged.
+    /// A read view with all that was acknowledged.
     pub(crate) async fn view_of(&self, layout: &Layout, id: u64) -> Result<VolumeView, PagesError> {
         let caller = self.caller.clone();
         let layout = layout.clone();
@@ -331,7 +331,7 @@ impl Region {
         RedoSource::new(caller, layout, self.id('b'), id)
     }
 
-    /// A view built from the records of the surviving segments, without a writer.
+    /// A read view built from the records of the surviving segments, without a writer.
     pub(crate) async fn surviving(&self, id: u64) -> Result<VolumeView, PagesError> {
         let caller = self.caller.clone();
         let layout = self.layout.clone();

@@ -152,7 +152,7 @@ impl<'a> Archiver<'a> {
         self.spool.put(vec![RedoEntry::TimeMark(begin)])?;
         self.spool.end_when_older(Duration::ZERO)?;
         let first = self.spool.waiting.pop_front();
-        let first = first.expect("a file that ends with a moment may end");
+        let first = first.expect("only a file that ends with a time mark is closed");
         let file = self.describe(&first);
         self.store_file(&file, &first).await?;
         let run = self.run;

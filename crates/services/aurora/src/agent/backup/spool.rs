@@ -116,7 +116,7 @@ impl Spool {
         };
         let end = open.writer.end();
         let bytes = open.writer.bytes();
-        let end = end.expect("it was looked at just before");
+        let end = end.expect("it was checked just before");
         let file = open.writer.finish()?.into_inner();
         self.waiting.push_back(Waiting {
             file: file.map_err(|e| TransferError::Io(e.into_error()))?,

@@ -27,7 +27,7 @@ const POLL_EVERY: Duration = Duration::from_millis(250);
 pub(super) struct Assignment {
     pub(super) volume: VolumeId,
     pub(super) trial: ClusterTrial,
-    /// The first page after the range that the previous trial compared.
+    /// The first page after the range that the previous trial restore compared.
     pub(super) next_page: PageId,
 }
 
@@ -89,8 +89,8 @@ async fn compare(
     }))
 }
 
-/// Takes the checksums of this trial's range of pages. The view ends with the call, so segments keep old pages no longer than
-/// needed.
+/// Takes the checksums of this trial restore's range of pages. The read view ends with the call, so segments keep old pages no
+/// longer than needed.
 async fn sample(host: &Arc<AuroraHost>, assignment: &Assignment) -> Result<Sample, TransferError> {
     let (view, _following) = host.open_view(&assignment.volume, None).await?;
     let lsn = view.at();

@@ -58,7 +58,7 @@ fn assignments(host: &AuroraHost) -> Vec<Assignment> {
 async fn try_and_record(host: Arc<AuroraHost>, assignment: Assignment) {
     let turn = host.base.turns.join(Work::Trial);
     turn.granted().await;
-    // Run the trial in a separate task, so that a panic is recorded as a result too.
+    // Run the trial restore in a separate task, so that a panic is recorded as a result too.
     let mut task = JoinSet::new();
     task.spawn(try_backup(host.clone(), assignment.clone()));
     let outcome = task.join_next().await.expect("one task was spawned");

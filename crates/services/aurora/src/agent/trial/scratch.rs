@@ -1,4 +1,4 @@
-//! The rebuilt pages of a trial's range, in a temporary file without a name.
+//! The rebuilt pages of a trial restore's range, in a temporary file without a name.
 //!
 //! Invariant: the file holds `pages_max` pages at most. The archive can have more in the range than the volume has, as after
 //! a table was dropped. The range then ends earlier, and the next trial continues there.

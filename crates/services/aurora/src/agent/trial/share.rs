@@ -23,7 +23,8 @@ pub(super) fn checksum(page: &[u8]) -> u64 {
     xxh3_64(page)
 }
 
-/// The first page of the range that a trial compares. The volume has `pages`, of which `pages_left` lie at `next` or after it.
+/// The first page of the range that a trial restore compares. The volume has `pages`, of which `pages_left` lie at `next` or after
+/// it.
 pub(super) fn decide_first_page(
     next: PageId,
     pages: u64,
@@ -67,7 +68,7 @@ impl Share {
         self.range == (PageId(0)..END)
     }
 
-    /// The first page of the next trial's range.
+    /// The first page of the next trial restore's range.
     pub(super) fn next_page(&self) -> PageId {
         match self.range.end {
             END => PageId(0),

@@ -412,7 +412,7 @@ impl Step<'_> {
             failure => {
                 tracing::debug!(
                     ?failure,
-                    "a global cluster's primary does not tell its position"
+                    "a global cluster's primary does not report its position"
                 );
                 None
             }

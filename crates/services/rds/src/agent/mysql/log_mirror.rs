@@ -53,7 +53,7 @@ pub(crate) struct Mirroring {
 /// The task that keeps a standby's mirror of its primary's binlog up to date. It ends when this is dropped.
 struct Pull {
     primary: Primary,
-    /// Whether the task's first round has finished, successfully or not.
+    /// Whether the task's first supervision round has finished, successfully or not.
     has_tried: Arc<AtomicBool>,
     stop: DropGuard,
     task: JoinHandle<LogMirror>,

@@ -28,7 +28,7 @@ impl Assignment {
 }
 
 impl Member {
-    /// One round of a replica that is upgraded with its source.
+    /// One supervision round of a replica that is upgraded with its source.
     pub(crate) async fn upgrade_replica(
         &mut self,
         assignment: &Assignment,

@@ -21,7 +21,7 @@ pub(crate) struct Engines {
     /// The zones in which each version of an engine can run. Those of MySQL come after those that MariaDB stands in with.
     versions: BTreeMap<VersionKey, (String, BTreeSet<ZoneName>)>,
     zones_reported: BTreeSet<ZoneName>,
-    /// Why users cannot log in with IAM tokens, by the program's version.
+    /// Why users cannot log in with IAM tokens, by the engine program's version.
     without_tokens: BTreeMap<String, String>,
     takes_nearest: bool,
 }

@@ -104,7 +104,7 @@ impl FamilySpecs {
     }
 }
 
-/// Merges two specifications of a parameter: a family that two programs serve accepts the values of either.
+/// Merges two specifications of a parameter: a family that two engine programs serve accepts the values of either.
 fn widen(spec: &mut ParameterSpec, other: ParameterSpec) {
     if other.context == ParameterContext::Reload {
         spec.context = ParameterContext::Reload;

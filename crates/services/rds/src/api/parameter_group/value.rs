@@ -20,7 +20,7 @@ pub(super) fn check(program: Program, spec: &ParameterSpec, value: &str) -> Resu
     }
     let numeric = matches!(spec.data_type.as_str(), "integer" | "real");
     let fits = if numeric && is_formula(value) {
-        let class = find_class(SAMPLE_CLASS).expect("the sample class is in the catalogue");
+        let class = find_class(SAMPLE_CLASS).expect("the sample class is offered");
         evaluate(value, &class).map_err(|why| RdsError::InvalidValue(why.to_string()))?;
         true
     } else {

@@ -60,7 +60,7 @@ pub(crate) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
             .iter()
             .any(|(used, _)| matches!(used, Use::Source(_) | Use::Backups))
     {
-        // This read brings the view up to date, so the handler finds no resource that is missing here.
+        // This read brings the catalog view up to date, so the handler finds no resource that is missing here.
         context.read::<Instance>("").await?;
     }
     let mut gathered = Gathered {

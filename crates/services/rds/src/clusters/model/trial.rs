@@ -13,15 +13,15 @@ use crate::clusters::model::SnapshotImage;
 pub struct ClusterTrials {
     /// The trial restore that is running. Retention removes nothing meanwhile.
     pub running: Option<ClusterTrial>,
-    /// When the newest trial began.
+    /// When the newest trial restore began.
     pub began: Option<UnixMillis>,
-    /// How many trials in a row have failed or were abandoned.
+    /// How many trial restores in a row have failed or were abandoned.
     pub misses: u32,
-    /// The first page that the next trial compares, if the volume is too large for one trial.
+    /// The first page that the next trial restore compares, if the volume is too large for one trial.
     pub next_page: PageId,
-    /// The newest trial that passed.
+    /// The newest trial restore that passed.
     pub passed: Option<TrialPass>,
-    /// Why the backup is in doubt. The next trial that passes clears it.
+    /// Why the backup is in doubt. The next trial restore that passes clears it.
     pub failure: Option<String>,
     /// The `complete_at` of the base snapshot whose trial restore failed last. Only a later snapshot satisfies the backup
     /// schedule.

@@ -42,7 +42,7 @@ pub struct VolumeOrigin {
     pub volume: String,
     /// The source's volume durable LSN (VDL) at which this clone was made.
     pub vdl: Lsn,
-    /// The id of the view that pins the source's pages until all segments are forked.
+    /// The id of the read view that pins the source's pages until all segments are forked.
     pub view: u64,
     /// The groups, by their index.
     pub groups: Vec<OriginGroup>,

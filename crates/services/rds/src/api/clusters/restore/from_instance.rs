@@ -134,7 +134,7 @@ async fn as_cluster(context: &Context<'_>, source: &Settings) -> Result<ClusterS
     })
 }
 
-/// Aurora's version for an instance's: the one that the request means, or else the newest that the same program runs.
+/// Aurora's version for an instance's: the one that the request means, or else the newest that the same engine program runs.
 fn version_in(context: &Context<'_>, of_instance: &str) -> String {
     let program = Program::of_version(of_instance);
     let engines = ApiEngine::ALL
