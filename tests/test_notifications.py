@@ -56,6 +56,27 @@ def test_subscribed_events_wait_for_their_webhook_and_arrive_in_order(make_regio
         region.close()
 
 
+def test_settings_without_a_receiver_are_named_as_without_effect(make_region):
+    with webhook() as hook:
+        region = make_region(**{"alarm_webhooks.ops": hook.url})
+        region.start()
+        rds = Rds(region)
+        for name in ("ops", "nobody"):
+            rds.api.create_event_subscription(SubscriptionName=name, SnsTopicArn=arn("sns", name))
+            Caches(region).create_group(f"to-{name}", replicas=0, NotificationTopicArn=arn("sns", name))
+        rds.create("shop", EnableCloudwatchLogsExports=["postgresql"])
+        settings = {"SnsTopicArn", "NotificationTopicArn", "EnableCloudwatchLogsExports"}
+        named = {(name, it) for name, idle in region.status()["without_effect"].items() for it in settings & set(idle)}
+        assert named == {
+            ("event subscription nobody", "SnsTopicArn"),
+            ("to-nobody", "NotificationTopicArn"),
+            ("shop", "EnableCloudwatchLogsExports"),
+        }
+        findings = region.run("doctor", "--config", region.config).stdout
+        assert "events or logs of: event subscription nobody, shop, to-nobody." in findings
+        region.close()
+
+
 @needs_hosts
 def test_another_host_sends_the_message_of_one_that_died_while_sending():
     with three_hosts() as region, webhook(CLIENT) as hook:

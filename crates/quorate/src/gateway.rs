@@ -22,6 +22,7 @@ use quorate_gateway::relay::{CancelHandler, Relay, RelayConfig};
 use quorate_installation::config::Config;
 use quorate_installation::layout::{Layout, Running};
 use quorate_installation::reach::GatewayRegion;
+use quorate_installation::receivers::Receivers;
 use quorate_kms::KmsService;
 use quorate_rds::api::{RdsRegion, RdsService};
 use quorate_rds::secrets::MasterPasswords;
@@ -290,6 +291,7 @@ impl Gateway {
             endpoint_address: Some(config.endpoint_address),
             is_starting: false,
             tls: config.tls_offer(),
+            receivers: Receivers::of(config),
         };
         certificates::follow_regions(config, regions, &door.tls, stop);
         let mut services = Services::default();

@@ -11,11 +11,13 @@ use quorate_cloudwatch::Notifier;
 use quorate_delivery::Message;
 use quorate_gateway::forward::{DEFAULT, Forwarder, Webhook};
 use quorate_installation::config::Config;
+use quorate_installation::receivers::{Destination, Receivers};
 use quorate_wire::service::Call;
 
 pub(crate) struct Topics {
     webhooks: BTreeMap<String, Webhook>,
     forwarder: Arc<Forwarder>,
+    receivers: Receivers,
 }
 
 fn parse(topic: &str) -> Option<Arn> {
@@ -56,6 +58,7 @@ impl Topics {
         Ok(Topics {
             webhooks,
             forwarder,
+            receivers: Receivers::of(config),
         })
     }
 
@@ -66,7 +69,7 @@ impl Topics {
     }
 
     pub(crate) fn reaches(&self, topic: &str) -> bool {
-        parse(topic).is_some_and(|arn| self.webhook(&arn).is_some() || self.forwarder.serves("sns"))
+        self.receivers.reach(&Destination::Topic(topic.to_owned()))
     }
 
     pub(crate) async fn publish(&self, topic: &str, message: &Message) -> Result<(), String> {

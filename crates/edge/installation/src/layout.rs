@@ -72,6 +72,9 @@ pub struct Running {
     /// The TLS settings of its API listener.
     #[serde(default)]
     pub tls: crate::tls::TlsOffer,
+    /// Its receivers of events and logs.
+    #[serde(default)]
+    pub receivers: crate::receivers::Receivers,
 }
 
 impl Running {

@@ -17,6 +17,7 @@ pub mod links;
 pub mod patience;
 pub mod processes;
 pub mod reach;
+pub mod receivers;
 pub mod region_setup;
 pub mod test_folder;
 pub mod tls;

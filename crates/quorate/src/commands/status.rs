@@ -25,6 +25,7 @@ struct StatusOutput {
 pub(crate) async fn show_status(args: ShowArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     layout.pick_region(args.region.clone())?;
+    let running = layout.running();
     let mut regions = Vec::new();
     for region in layout.regions() {
         if args.region.as_ref().is_some_and(|wanted| *wanted != region) {
@@ -32,18 +33,20 @@ pub(crate) async fn show_status(args: ShowArgs) -> anyhow::Result<()> {
         }
         let followed = GatewayRegion::follow(&layout, &region)?;
         let surveyor = followed.surveyor();
-        regions.push(region_status(&region, &followed.remote, Some(&surveyor)).await?);
+        let mut status = region_status(&region, &followed.remote, Some(&surveyor)).await?;
+        if let Some(running) = &running {
+            status.mark_undelivered(&running.receivers);
+        }
+        regions.push(status);
     }
-    let direct_connections = layout.running().map(|running| running.direct_connections);
+    let direct_connections = running.as_ref().map(|running| running.direct_connections);
     if args.json {
         return print_json(&StatusOutput {
             regions,
             direct_connections,
         });
     }
-    let shared = layout
-        .running()
-        .and_then(|running| running.endpoint_address);
+    let shared = running.and_then(|running| running.endpoint_address);
     for region in &regions {
         show(region, shared);
     }

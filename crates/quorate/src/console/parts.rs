@@ -14,6 +14,7 @@ use quorate_control::{CatalogError, Link, View};
 use quorate_installation::control::{ZoneAction, ask_control};
 use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
+use quorate_installation::receivers::Receivers;
 use quorate_views::status::region_status;
 
 /// The key prefix of the sections of the console's state that this module refreshes.
@@ -39,6 +40,7 @@ pub(super) async fn keep_fresh(
     layout: &Layout,
     regions: &[GatewayRegion],
     endpoint_address: IpAddr,
+    receivers: &Receivers,
     board: &Board,
 ) {
     let _fresh = Fresh(board);
@@ -60,7 +62,7 @@ pub(super) async fn keep_fresh(
     let mut loops = JoinSet::new();
     loops.spawn(processes(layout.clone(), board.clone()));
     for region in regions {
-        loops.spawn(status(region.clone(), board.clone()));
+        loops.spawn(status(region.clone(), receivers.clone(), board.clone()));
         loops.spawn(tables(region.clone(), board.clone()));
         loops.spawn(records(region.clone(), board.clone()));
     }
@@ -77,7 +79,7 @@ async fn processes(layout: Layout, board: Board) {
     }
 }
 
-async fn status(region: GatewayRegion, board: Board) {
+async fn status(region: GatewayRegion, receivers: Receivers, board: Board) {
     let key = format!("{LIVE}status/{}", region.name());
     let mut changes = region.remote.catalog().view().subscribe();
     loop {
@@ -85,6 +87,7 @@ async fn status(region: GatewayRegion, board: Board) {
         let asked = region_status(region.name(), &region.remote, None);
         let told = match tokio::time::timeout(SILENCE_MAX, asked).await {
             Ok(Ok(mut status)) => {
+                status.mark_undelivered(&receivers);
                 // Clear `silent_ms`: it changes on every poll, which would resend the whole status to browsers.
                 status
                     .nodes

@@ -13,6 +13,7 @@ use quorate_installation::control::{ZoneAction, ask_control};
 use quorate_installation::layout::Layout;
 use quorate_installation::links;
 use quorate_installation::reach::GatewayRegion;
+use quorate_installation::receivers::Receivers;
 use quorate_views::metrics::Metrics;
 
 use super::drills::Drills;
@@ -28,6 +29,7 @@ pub(crate) struct LiveSite {
     metrics: Arc<Metrics>,
     drills: Drills,
     endpoint_address: IpAddr,
+    receivers: Receivers,
 }
 
 impl LiveSite {
@@ -42,6 +44,7 @@ impl LiveSite {
             regions: regions.to_vec(),
             metrics,
             endpoint_address: config.endpoint_address,
+            receivers: Receivers::of(config),
             drills: Drills::new(layout.clone(), config.file.clone()),
         }
     }
@@ -107,6 +110,7 @@ impl Site for LiveSite {
             &self.layout,
             &self.regions,
             self.endpoint_address,
+            &self.receivers,
             board,
         ))
     }

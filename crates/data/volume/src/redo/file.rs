@@ -143,7 +143,10 @@ impl<W: Write> RedoWriter<W> {
                 self.last = record.header.lsn;
             }
             RedoEntry::TimeMark(time_mark) => {
-                assert_eq!(time_mark.lsn, self.last, "a time mark follows complete records");
+                assert_eq!(
+                    time_mark.lsn, self.last,
+                    "a time mark follows complete records"
+                );
                 self.add(&[TIME_MARK])?;
                 self.add(&time_mark.lsn.0.to_le_bytes())?;
                 self.add(&time_mark.at.0.to_le_bytes())?;

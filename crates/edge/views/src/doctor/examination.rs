@@ -6,6 +6,7 @@ use quorate_base::RegionName;
 use quorate_installation::config::Config;
 use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
+use quorate_installation::receivers::Receivers;
 
 use super::{Finding, archive, clocks, confinement, disk, engines, kernel, ports, privileges};
 use crate::status::{RegionStatus, region_status};
@@ -37,8 +38,9 @@ pub async fn examine(layout: &Layout, config: &Config) -> Vec<Finding> {
     let program = std::env::current_exe().unwrap_or_default();
     findings.push(clocks::own_clock(&[&program, layout.root()]));
     if running.is_some() || has_node_alone {
+        let receivers = running.as_ref().map(|running| &running.receivers);
         for region in &regions {
-            findings.extend(of_region(layout, region).await.unwrap_or_else(|why| {
+            findings.extend(of_region(layout, region, receivers).await.unwrap_or_else(|why| {
                 let found = format!("{region} does not answer: {why:#}.");
                 let remedy =
                     "Start the nodes of two zones at least. `quorate logs` shows why they ended.";
@@ -49,7 +51,11 @@ pub async fn examine(layout: &Layout, config: &Config) -> Vec<Finding> {
     findings
 }
 
-async fn of_region(layout: &Layout, name: &RegionName) -> anyhow::Result<Vec<Finding>> {
+async fn of_region(
+    layout: &Layout,
+    name: &RegionName,
+    receivers: Option<&Receivers>,
+) -> anyhow::Result<Vec<Finding>> {
     let region = GatewayRegion::follow(layout, name)?;
     let status = region_status(name, &region.remote, Some(&region.surveyor())).await?;
     let clocks = clocks::node_clocks(&region.caller, &status.nodes).await;
@@ -59,6 +65,7 @@ async fn of_region(layout: &Layout, name: &RegionName) -> anyhow::Result<Vec<Fin
         clocks,
         archive::key(layout, &region).await?,
     ];
+    findings.extend(receivers.and_then(|receivers| undelivered(&status, receivers)));
     for node in &status.nodes {
         findings.extend(node.warnings.iter().map(|(subject, warning)| {
             let remedy = match subject.starts_with(quorate_folders::UNENCRYPTED) {
@@ -79,6 +86,17 @@ fn copies(status: &RegionStatus) -> Finding {
     }
     let remedy = "Start the nodes that are down. `quorate wait` returns when all copies are back.";
     Finding::warning("region", lacks.join(" "), remedy)
+}
+
+fn undelivered(status: &RegionStatus, receivers: &Receivers) -> Option<Finding> {
+    let names = Vec::from_iter(status.undelivered(receivers).into_keys());
+    (!names.is_empty()).then(|| {
+        Finding::warning(
+            "delivery",
+            format!("This gateway has no receiver for the events or logs of: {}.", names.join(", ")),
+            "Add the topic to `alarm_webhooks`, or forward `sns`, `logs` or `firehose`. See docs/reference/notifications.md.",
+        )
+    })
 }
 
 fn versions(status: &RegionStatus) -> Finding {

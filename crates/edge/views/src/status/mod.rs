@@ -2,6 +2,7 @@
 
 mod caches;
 mod clusters;
+mod deliveries;
 mod lacks;
 mod multi_az;
 mod outlines;

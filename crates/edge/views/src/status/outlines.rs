@@ -16,10 +16,12 @@ use quorate_rds::global::GlobalCluster;
 use quorate_rds::model::{Instance, reported_name};
 use quorate_rds::proxies::Proxy;
 
+use super::deliveries::Deliveries;
+
 /// A DB instance, a DB cluster, a DB proxy, a blue/green deployment, a global cluster or a cache.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Outline {
-    id: String,
+    pub(super) id: String,
     /// Its name, if its id is a generated one.
     name: Option<String>,
     /// `instance`, `multi-az-cluster`, `aurora`, `proxy`, `blue-green`, `global-cluster`,
@@ -34,7 +36,9 @@ pub struct Outline {
     is_serving: bool,
     endpoint: Option<EndpointAddress>,
     /// Its settings and parameters, and those of its DB instances, that are stored but have no effect.
-    without_effect: BTreeSet<String>,
+    pub(super) without_effect: BTreeSet<String>,
+    #[serde(skip)]
+    pub(super) deliveries: Deliveries,
 }
 
 /// For each resource that has any, the settings that are stored but have no effect.
@@ -78,6 +82,7 @@ pub(super) fn of_instance(stored: &Stored<Instance>) -> Outline {
                 .collect(),
             instance.parameters_applied.without_effect.keys(),
         ),
+        deliveries: Deliveries::of_database([&instance.settings.recorded]),
     }
 }
 
@@ -108,6 +113,10 @@ pub(super) fn of_cluster(stored: &Stored<Cluster>) -> Outline {
                 .values()
                 .flat_map(|member| member.parameters_applied.without_effect.keys()),
         ),
+        deliveries: Deliveries::of_database(
+            (cluster.members.values().map(|member| &member.recorded))
+                .chain([&cluster.settings.recorded]),
+        ),
     }
 }
 
@@ -123,7 +132,7 @@ pub(super) fn of_proxy(stored: &Stored<Proxy>) -> Outline {
         source: None,
         is_serving: true,
         endpoint: Some(proxy.endpoints[Proxy::DEFAULT].at),
-        without_effect: BTreeSet::new(),
+        ..Outline::default()
     }
 }
 
@@ -184,6 +193,7 @@ pub(super) fn of_cache(stored: &Stored<Cache>) -> Outline {
             table.without_effect(&cache.settings),
             members.flat_map(|member| member.parameters.without_effect.keys()),
         ),
+        deliveries: Deliveries::of_cache(cache),
     }
 }
 

@@ -11,11 +11,12 @@ use quorate_elasticache::model::{Cache, Sentinel, Watched};
 use quorate_rds::blue_green::Deployment;
 use quorate_rds::clusters::model::{Cluster, Volume};
 use quorate_rds::global::GlobalCluster;
-use quorate_rds::model::{Instance, MemberReport, Role, reported_name};
+use quorate_rds::model::{EventSubscription, Instance, MemberReport, Role, reported_name};
 use quorate_rds::proxies::Proxy;
 
 use super::caches;
 use super::clusters::{self, ClusterStatus};
+use super::deliveries::Deliveries;
 use super::multi_az;
 use super::outlines::{self, Outline};
 use super::volumes::{self, ClusterVolume};
@@ -40,7 +41,10 @@ pub struct RegionStatus {
     pub outlines: Vec<Outline>,
     /// The settings that are stored but have no effect, by resource.
     pub without_effect: BTreeMap<String, BTreeSet<String>>,
-    /// The volumes of clusters: `volume show` tells of them.
+    /// The enabled event subscriptions, by name.
+    #[serde(skip)]
+    pub(super) subscriptions: Vec<(String, Deliveries)>,
+    /// The volumes of clusters, which `volume show` prints.
     #[serde(skip)]
     pub volumes: Vec<ClusterVolume>,
     /// The Sentinels that fail caches over, where there are any.
@@ -187,6 +191,7 @@ pub async fn region_status(
             .collect(),
         without_effect: outlines::without_effect(&outlines),
         outlines,
+        subscriptions: Deliveries::of_subscriptions(&view.list::<EventSubscription>()?),
         volumes: volumes::of_clusters(&clusters, &stored_volumes, &sessions),
         clusters: clusters
             .iter()

@@ -1,0 +1,84 @@
+//! The receivers that a gateway's configuration has for events and logs. Holds no URL, since a webhook's may be a secret.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::Arn;
+use quorate_gateway::forward::DEFAULT;
+
+use crate::config::Config;
+
+/// The destination of a resource's events or logs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Destination {
+    /// An SNS topic, by its ARN.
+    Topic(String),
+    /// CloudWatch Logs.
+    Logs,
+    /// Firehose.
+    Firehose,
+}
+
+/// The names of a gateway's webhooks and forwarded services.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Receivers {
+    webhooks: BTreeSet<String>,
+    forwarded: BTreeSet<String>,
+}
+
+impl Receivers {
+    /// The receivers of a gateway with this configuration.
+    pub fn of(config: &Config) -> Receivers {
+        Receivers {
+            webhooks: config.alarm_webhooks.keys().cloned().collect(),
+            forwarded: config.forward.keys().cloned().collect(),
+        }
+    }
+
+    /// Whether the gateway can deliver to a destination.
+    pub fn reach(&self, destination: &Destination) -> bool {
+        let has =
+            |names: &BTreeSet<String>, name: &str| names.contains(name) || names.contains(DEFAULT);
+        match destination {
+            Destination::Topic(topic) => topic.parse::<Arn>().is_ok_and(|arn| {
+                arn.service == "sns"
+                    && (has(&self.webhooks, &arn.resource) || has(&self.forwarded, "sns"))
+            }),
+            Destination::Logs => has(&self.forwarded, "logs"),
+            Destination::Firehose => has(&self.forwarded, "firehose"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_destination_is_reached_by_its_own_receiver_or_the_default() {
+        let topic = |name| Destination::Topic(format!("arn:aws:sns:us-east-1:123456789012:{name}"));
+        let destinations = [
+            topic("ops"),
+            topic("other"),
+            Destination::Topic(String::from("no ARN")),
+            Destination::Logs,
+            Destination::Firehose,
+        ];
+        for (webhook, forwarded, expected) in [
+            (None, None, [false; 5]),
+            (Some("ops"), None, [true, false, false, false, false]),
+            (Some("default"), None, [true, true, false, false, false]),
+            (None, Some("sns"), [true, true, false, false, false]),
+            (None, Some("logs"), [false, false, false, true, false]),
+            (None, Some("default"), [true, true, false, true, true]),
+        ] {
+            let receivers = Receivers {
+                webhooks: webhook.into_iter().map(String::from).collect(),
+                forwarded: forwarded.into_iter().map(String::from).collect(),
+            };
+            let reached = destinations.each_ref().map(|it| receivers.reach(it));
+            assert_eq!(reached, expected, "{receivers:?}");
+        }
+    }
+}

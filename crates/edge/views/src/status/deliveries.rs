@@ -1,0 +1,89 @@
+//! The settings that send events or logs, and those among them that have no effect because the gateway lacks their receiver.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_control::Stored;
+use quorate_elasticache::model::{Cache, LogDestination};
+use quorate_installation::receivers::{Destination, Receivers};
+use quorate_rds::model::{EventSubscription, Recorded};
+
+use super::RegionStatus;
+
+/// A resource's settings that send events or logs, by their request parameters.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Deliveries(Vec<(&'static str, Destination)>);
+
+impl Deliveries {
+    pub(super) fn of_database<'a>(settings: impl IntoIterator<Item = &'a Recorded>) -> Deliveries {
+        let exports = settings.into_iter().any(|it| !it.log_exports.is_empty());
+        Deliveries(Vec::from_iter(
+            exports.then_some(("EnableCloudwatchLogsExports", Destination::Logs)),
+        ))
+    }
+
+    pub(super) fn of_cache(cache: &Cache) -> Deliveries {
+        let topic = cache
+            .settings
+            .active_topic()
+            .map(|arn| ("NotificationTopicArn", Destination::Topic(arn.to_owned())));
+        let logs = cache.settings.log_delivery.iter().map(|log| {
+            let destination = match log.destination {
+                LogDestination::CloudWatchLogs(_) => Destination::Logs,
+                LogDestination::KinesisFirehose(_) => Destination::Firehose,
+            };
+            ("LogDeliveryConfigurations", destination)
+        });
+        Deliveries(topic.into_iter().chain(logs).collect())
+    }
+
+    /// The enabled event subscriptions, by the names that `quorate status` shows.
+    pub(super) fn of_subscriptions(all: &[Stored<EventSubscription>]) -> Vec<(String, Deliveries)> {
+        all.iter()
+            .filter(|it| it.record.is_enabled)
+            .map(|it| {
+                let topic = Destination::Topic(it.record.topic.clone());
+                (
+                    format!("event subscription {}", it.id),
+                    Deliveries(vec![("SnsTopicArn", topic)]),
+                )
+            })
+            .collect()
+    }
+
+    fn without_receiver(&self, receivers: &Receivers) -> impl Iterator<Item = String> {
+        self.0
+            .iter()
+            .filter(|(_, destination)| !receivers.reach(destination))
+            .map(|(setting, _)| (*setting).to_owned())
+    }
+}
+
+impl RegionStatus {
+    /// For each resource that has any, the settings whose events or logs none of these receivers takes.
+    pub fn undelivered(&self, receivers: &Receivers) -> BTreeMap<String, BTreeSet<String>> {
+        let resources = self.outlines.iter().map(|it| (&it.id, &it.deliveries));
+        let subscriptions = self.subscriptions.iter().map(|(name, it)| (name, it));
+        let mut all: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        for (name, deliveries) in resources.chain(subscriptions) {
+            for setting in deliveries.without_receiver(receivers) {
+                all.entry(name.clone()).or_default().insert(setting);
+            }
+        }
+        all
+    }
+
+    /// Adds the [undelivered](Self::undelivered) settings to those without effect. Receivers are a gateway's own, so the catalog
+    /// does not know them.
+    pub fn mark_undelivered(&mut self, receivers: &Receivers) {
+        for (name, settings) in self.undelivered(receivers) {
+            self.without_effect
+                .entry(name)
+                .or_default()
+                .extend(settings);
+        }
+        for outline in &mut self.outlines {
+            let settings = outline.deliveries.without_receiver(receivers);
+            outline.without_effect.extend(settings);
+        }
+    }
+}
