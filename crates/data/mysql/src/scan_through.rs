@@ -49,7 +49,8 @@ pub(crate) async fn scan_through<Found: Ord + 'static, Answer: Send + 'static>(
     conclude: impl FnOnce(BTreeSet<Found>) -> io::Result<Answer> + Send + 'static,
 ) -> Result<Answer, EngineError> {
     let flavour = server.flavour();
-    let (data, mut held) = (server.paths().data(), server.scanned_through().lock().await);
+    let data = server.paths().data();
+    let mut held = server.scanned_through().lock().await;
     let before = held.clone();
     let polled = blocking(move || {
         let mut at = before.map_or_else(|| ScannedThrough::nothing(&data), Ok)?;

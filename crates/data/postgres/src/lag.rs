@@ -51,7 +51,8 @@ impl RunningPostgres {
         let commit_age = get::<Option<f64>>(row, 3)?
             .and_then(|seconds| Duration::try_from_secs_f64(seconds.max(0.0)).ok());
         let streaming: bool = get(row, 4)?;
-        let (mut caught_up_at, now) = (self.caught_up_at.lock().await, Instant::now());
+        let mut caught_up_at = self.caught_up_at.lock().await;
+        let now = Instant::now();
         if streaming && bytes == 0 {
             *caught_up_at = Some(now);
         }

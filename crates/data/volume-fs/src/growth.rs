@@ -81,7 +81,8 @@ mod tests {
         drop(files);
         let begun = Instant::now();
         let files = FileSystem::open(pages).unwrap();
-        let (took, state) = (begun.elapsed(), files.shared.lock());
+        let took = begun.elapsed();
+        let state = files.shared.lock();
         let extents: usize = state
             .inodes
             .values()
