@@ -2,6 +2,7 @@
 
 import contextlib
 import resource
+import socket
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -12,7 +13,7 @@ from harness.aws import Rds
 from harness.database import Database
 from harness.host_region import HOSTS, needs_hosts, three_hosts
 from harness.ledger import Ledger
-from harness.mysql import MysqlClusters
+from harness.mysql import MysqlClusters, MysqlDatabase
 from harness.page import CLIENT, NODES
 from harness.poll import until
 from harness.proxies import Proxy, value
@@ -63,6 +64,22 @@ def test_5000_clients_fit_a_limit_of_20000_open_files(make_region):
         backends = set(threads.map(lambda client: value(client, "select pg_backend_pid()"), clients))
         assert len(backends) <= 50
         assert direct.one("select pg_backend_pid()") not in backends
+
+
+@pytest.mark.parametrize(("engine", "kind"), [("postgres", Database), ("mariadb", MysqlDatabase)])
+def test_a_client_beyond_the_limit_is_told_why(make_region, engine, kind):
+    # This leaves an endpoint 128 clients.
+    region = make_region(wrapper=["prlimit", "--nofile=1024"])
+    region.start()
+    database = Proxy("front", kind(region, Rds(region).create("shop", Engine=engine))).wait_available().database
+    plain = {"sslmode": "disable"} if kind is Database else {}
+    with contextlib.ExitStack() as stack:
+        for _ in range(130):
+            stack.enter_context(socket.create_connection((database.host, database.port)))
+        with pytest.raises(database.ERRORS, match="too many client connections"):
+            database.connect(**plain)
+    database.serves()
+    region.close()
 
 
 @needs_hosts

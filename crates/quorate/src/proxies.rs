@@ -35,6 +35,10 @@ impl Terminator for AllProxies {
         is_proxy_endpoint(endpoint_id)
     }
 
+    fn too_many_clients(&self, endpoint_id: &str, region: &RegionName) -> Vec<u8> {
+        self.0[region].too_many_clients(endpoint_id)
+    }
+
     fn serve<'a>(
         &'a self,
         endpoint_id: &'a str,

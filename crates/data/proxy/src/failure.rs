@@ -26,6 +26,8 @@ pub enum Failure {
     WrongToken(String),
     #[error("{0}")]
     NoTarget(&'static str),
+    #[error("This RDS Proxy endpoint has too many client connections.")]
+    TooManyClients,
     #[error("Timed-out waiting to acquire database connection.")]
     BorrowTimeout,
     #[error("The statement was canceled while it waited for a database connection.")]
@@ -65,6 +67,7 @@ impl Failure {
             Failure::UnknownUser(_) => ("28000", 1045),
             Failure::WrongPassword(_) | Failure::WrongToken(_) => ("28P01", 1045),
             Failure::NoTarget(_) | Failure::BorrowTimeout => ("08000", 9501),
+            Failure::TooManyClients => ("53300", 1040),
             Failure::Canceled => ("57014", 1317),
             Failure::IdleTimeout => ("57P05", 4031),
             // Drivers discard a connection after ER_SERVER_SHUTDOWN.

@@ -49,6 +49,14 @@ impl Protocol {
             Protocol::Mysql => Arc::new(Shared::<crate::mysql::Connection>::new(host)),
         }
     }
+
+    /// The error for a new connection that exceeds its endpoint's limit.
+    pub fn too_many_clients(self) -> Vec<u8> {
+        match self {
+            Protocol::Postgres => crate::postgres::refusal(&Failure::TooManyClients).into(),
+            Protocol::Mysql => crate::mysql::refusal(&Failure::TooManyClients).into(),
+        }
+    }
 }
 
 #[async_trait]

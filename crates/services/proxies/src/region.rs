@@ -74,6 +74,15 @@ impl Proxies {
             .await?
     }
 
+    /// The error for a client that exceeds this endpoint's connection limit; empty if its proxy is gone.
+    pub fn too_many_clients(&self, endpoint: &str) -> Vec<u8> {
+        self.running()
+            .values()
+            .find(|it| it.role_of(endpoint).is_some())
+            .map(|it| it.protocol.too_many_clients())
+            .unwrap_or_default()
+    }
+
     async fn follow(&self) {
         let view = self.site.catalog.view();
         let mut proxies = view.watch(&[key_of::<Proxy>("")]);

@@ -21,6 +21,7 @@ use crate::{health, metrics};
 /// A running DB proxy. Dropping it closes all its connections.
 pub(crate) struct Running {
     pub(crate) host: Arc<ProxyHost>,
+    pub(crate) protocol: Protocol,
     pub(crate) proxy: Arc<dyn Proxy>,
     pub(crate) health: watch::Receiver<Option<Health>>,
     sessions: Handle,
@@ -35,11 +36,13 @@ impl Running {
         };
         let host = Arc::new(ProxyHost::new(site, setup));
         let stop = CancellationToken::new();
-        let (proxy, (report, health)) = (protocol.proxy(host.clone()), watch::channel(None));
+        let proxy = protocol.proxy(host.clone());
+        let (report, health) = watch::channel(None);
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let stopped = stop.clone().cancelled_owned();
         let running = Running {
             host: host.clone(),
+            protocol,
             proxy: proxy.clone(),
             health,
             sessions: runtime.handle().clone(),
@@ -80,10 +83,8 @@ impl Running {
     }
 
     pub(crate) fn serve(&self, role: Role, client: TcpStream) -> AbortOnDropHandle<io::Result<()>> {
-        let (proxy, span) = (
-            self.proxy.clone(),
-            tracing::info_span!("proxy", name = self.host.setup.borrow().name),
-        );
+        let proxy = self.proxy.clone();
+        let span = tracing::info_span!("proxy", name = self.host.setup.borrow().name);
         let session = async move {
             proxy
                 .serve(role, tokio::net::TcpStream::from_std(client)?)

@@ -13,3 +13,4 @@ mod tests;
 mod variables;
 
 pub(crate) use connection::Connection;
+pub(crate) use packet::refusal;

@@ -111,6 +111,22 @@ pub(super) fn put_error(peer: &mut Peer, failure: &Failure) {
     );
 }
 
+/// An ERR packet in place of the handshake. It has no SQLSTATE, since no capability has been negotiated.
+pub(crate) fn refusal(failure: &Failure) -> BytesMut {
+    let (_, number) = failure.codes();
+    let packet = [
+        &[ERR][..],
+        &number.to_le_bytes(),
+        failure.to_string().as_bytes(),
+    ]
+    .concat();
+    let mut output = BytesMut::new();
+    output.put_uint_le(packet.len() as u64, 3);
+    output.put_u8(0);
+    output.extend_from_slice(&packet);
+    output
+}
+
 pub(super) fn is_eof(packet: &[u8]) -> bool {
     packet.first() == Some(&EOF) && packet.len() < 9
 }

@@ -74,6 +74,13 @@ pub(super) fn put_error(output: &mut BytesMut, severity: &str, failure: &Failure
     put(output, b'E', &[fields.as_bytes()]);
 }
 
+/// An ErrorResponse for a client that has sent nothing yet.
+pub(crate) fn refusal(failure: &Failure) -> BytesMut {
+    let mut output = BytesMut::new();
+    put_error(&mut output, "FATAL", failure);
+    output
+}
+
 /// One field of an ErrorResponse.
 pub(super) fn error_field(body: &[u8], code: u8) -> &[u8] {
     body.split(|byte| *byte == 0)

@@ -15,3 +15,4 @@ mod statements;
 mod tests;
 
 pub(crate) use connection::Connection;
+pub(crate) use message::refusal;

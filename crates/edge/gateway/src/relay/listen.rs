@@ -107,11 +107,8 @@ async fn bind_at_last(line: &Line) -> TcpListener {
 fn hand_over(line: &Arc<Line>, client: TcpStream, peer: SocketAddr) -> io::Result<()> {
     let shared = &line.shared;
     let config = &shared.config;
-    let is_terminated = shared
-        .terminator()
-        .as_ref()
-        .is_some_and(|it| it.serves(&line.id));
-    let files = if is_terminated {
+    let terminator = shared.terminator().clone().filter(|it| it.serves(&line.id));
+    let files = if terminator.is_some() {
         FILES_OF_TERMINATED
     } else {
         FILES_OF_RELAYED
@@ -123,8 +120,12 @@ fn hand_over(line: &Arc<Line>, client: TcpStream, peer: SocketAddr) -> io::Resul
     let place = Arc::clone(&line.places).try_acquire_owned();
     let Some(place) = place.ok().filter(|_| own < left) else {
         add(&shared.stats.refused);
+        let error = match terminator {
+            Some(terminator) => terminator.too_many_clients(&line.id, &line.region),
+            None => refusal(line.protocol).to_vec(),
+        };
         // One best-effort write is enough: the error message fits into the socket's buffer.
-        let _ = client.into_std()?.write(refusal(line.protocol));
+        let _ = client.into_std()?.write(&error);
         return Err(io::Error::other("the endpoint has too many connections"));
     };
     let client = client.into_std()?;

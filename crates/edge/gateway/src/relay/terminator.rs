@@ -10,6 +10,9 @@ pub trait Terminator: Send + Sync {
     /// Whether the gateway itself serves this endpoint, instead of relaying it.
     fn serves(&self, endpoint_id: &str) -> bool;
 
+    /// The error for a client that exceeds the endpoint's connection limit, in that endpoint's protocol.
+    fn too_many_clients(&self, endpoint_id: &str, region: &RegionName) -> Vec<u8>;
+
     /// Serves a client. The future is dropped when the endpoint goes.
     fn serve<'a>(
         &'a self,
