@@ -16,7 +16,7 @@ pub struct Checksums {
     pub parts: Vec<Part>,
     /// Tables that could not be read, as they were locked or took too long.
     pub unread: BTreeSet<String>,
-    /// Whether the run began with the first table.
+    /// Whether this round of checksums began with the first table.
     pub is_from_start: bool,
     /// Where the next run goes on; none once the last table was read.
     pub next: Option<Rotation>,

@@ -49,7 +49,7 @@ impl LogTail {
         Ok(file)
     }
 
-    /// The tail of this run's log output.
+    /// The tail of the engine's log since its last start.
     pub fn read(&self) -> String {
         let read = || -> io::Result<Vec<u8>> {
             let mut file = File::open(&self.path)?;

@@ -269,7 +269,7 @@ impl EngineProcess {
         self.exited().await
     }
 
-    /// The tail of this run's log output.
+    /// The tail of the engine's log since its last start.
     pub fn last_words(&self) -> String {
         self.log.read()
     }

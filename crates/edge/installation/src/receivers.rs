@@ -28,7 +28,7 @@ pub struct Receivers {
 }
 
 impl Receivers {
-    /// The receivers of a gateway with this configuration.
+    /// Lists the webhooks and forwarded services to which a gateway with this configuration can send events and logs.
     pub fn of(config: &Config) -> Receivers {
         Receivers {
             webhooks: config.alarm_webhooks.keys().cloned().collect(),

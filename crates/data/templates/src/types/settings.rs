@@ -9,7 +9,7 @@ use super::tables;
 use crate::error::{Result, bail};
 use crate::value::{children_mut, fields, items, merge, set, take, text};
 
-/// Maximum items in one list. Each item may be a call, and finding the next one compares them all.
+/// Maximum items in a resource's list property. Each item may take an API call, and planning each call compares all items.
 const ITEMS_MAX: usize = 500;
 
 impl ResourceType {

@@ -188,7 +188,7 @@ impl Member {
         Some(self.engine.as_ref()?.server.clone())
     }
 
-    /// Takes note of an engine that has ended.
+    /// Handles the exit of the engine's process.
     pub(super) fn notice_exit(&mut self) {
         let Some(exit) = self
             .engine

@@ -42,17 +42,17 @@ pub enum WriterDecision {
     Promote {
         /// The member.
         to: String,
-        /// Why, in a few words.
+        /// The reason for this decision, in a few words.
         reason: &'static str,
     },
     /// The writer mounts again where it is, at the next epoch.
     Remount {
-        /// Why, in a few words.
+        /// The reason for this decision, in a few words.
         reason: &'static str,
     },
     /// The writer's node is lost and nobody else can take over: the writer is made on another node, at the next epoch.
     PlaceAnew {
-        /// Why, in a few words.
+        /// The reason for this decision, in a few words.
         reason: &'static str,
     },
     /// The requested failover no longer has a target.

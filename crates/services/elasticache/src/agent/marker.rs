@@ -11,7 +11,7 @@ use quorate_engines::EngineError;
 const FORMAT: &str = "quorate-cache-member";
 const VERSION: u32 = 1;
 
-/// The content of `member.json`.
+/// The state that a cache node keeps in its folder's `member.json`: its incarnation, its port, and whether its data is complete.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Marker {
     format: String,

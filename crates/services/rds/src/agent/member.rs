@@ -219,7 +219,7 @@ impl Member {
         }
     }
 
-    /// Takes note of an engine that has ended.
+    /// Handles the exit of the engine's process.
     pub(crate) fn notice_exit(&mut self) {
         let Some(exit) = self
             .engine

@@ -10,7 +10,7 @@ use quorate_region::{CertificateAuthority, Identity, RegionMap};
 use super::*;
 use crate::{MetricHistory, Notifier};
 
-/// Keeps each action with its message. The message `fails` is never accepted.
+/// A fake receiver that records each alarm action's ARN with its message. The message `fails` is never accepted.
 #[derive(Default)]
 struct Webhook(Mutex<Vec<(String, String)>>);
 

@@ -28,9 +28,9 @@ const POLL_MAX: u64 = 4;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::simulated) enum Broken {
     Nothing,
-    /// An engine starts without waiting for an election.
+    /// Injected bug: an engine starts without waiting for an election.
     StartsAtOnce,
-    /// An engine's data counts as complete after a clean shutdown, even if it was not before.
+    /// Injected bug: a clean shutdown marks an engine's data as complete, although the engine lacked writes.
     Forgets,
 }
 

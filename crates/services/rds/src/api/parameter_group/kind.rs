@@ -21,7 +21,7 @@ pub(crate) trait GroupKind: Record {
     const IN_ARN: &'static str;
     /// The text that follows `parameter group family` in messages.
     const OF: &'static str;
-    /// As in `Default WORDS for postgres15`.
+    /// This kind's name in a default group's description, as in `Default WORDS for postgres15`.
     const WORDS: &'static str;
 
     /// The record of a group.

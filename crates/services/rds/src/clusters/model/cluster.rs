@@ -100,7 +100,7 @@ pub struct Cluster {
     /// The restriction of its clients around a switchover.
     #[serde(default, skip_serializing_if = "Access::is_open")]
     pub access: Access,
-    /// Its part in a global cluster.
+    /// The cluster's membership in a global cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub global: Option<Membership>,
     /// Its `resource_id` before a global cluster gave it a new volume.

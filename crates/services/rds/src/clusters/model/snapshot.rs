@@ -59,7 +59,7 @@ pub struct ClusterSnapshot {
 pub struct SnapshotImage {
     /// The archive folder of its objects. A copy has the folder of the original snapshot.
     pub folder: String,
-    /// The name of the object that lists the others.
+    /// The name of the archive object that lists the snapshot's other objects.
     pub manifest: String,
     /// Bytes of a page.
     pub page_bytes: u32,

@@ -57,7 +57,8 @@ pub fn log_ended(backup: &ClusterBackup, run: RunOf, why: &str) -> Option<Cluste
     changed(backup, run, |chains| end_chain(chains, why))
 }
 
-/// Applies `change` to the backup's log chains. None if this run was superseded, or nothing changed.
+/// Applies `change` to the backup's ranges of archived log. None if another archiver has replaced that of `run`, or nothing
+/// changed.
 fn changed(
     backup: &ClusterBackup,
     run: RunOf,
