@@ -168,6 +168,8 @@ def test_the_console_names_a_blocker_ends_it_and_marks_a_failover(region):
         primary, _ = faults.wait_in_sync(region, "paged")
         region.zone("kill", primary)
         expect(panel(page, "Load by wait")).to_contain_text("failover completed")
+        # The failover's start and end are too close for a label each.
+        expect(panel(page, "Load by wait").get_by_role("img")).to_contain_text("\N{EN DASH}")
         region.zone("start", primary)
 
 

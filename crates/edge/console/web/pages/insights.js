@@ -12,6 +12,7 @@ const [WIDTH, HEIGHT, LEFT, TOP, BOTTOM] = [1_100, 220, 40, 14, 20];
 /** With the rest, as many as there are colours. */
 const WAITS_MAX = 7;
 const MARKED = ["failover", "configuration change", "availability", "maintenance"];
+const MARK_LABEL_WIDTH = 40;
 const Metric = "db.load.avg";
 
 /** The seconds of each span, and of one of its bars. */
@@ -55,13 +56,15 @@ function chart([{ AlignedStartTime: first, AlignedEndTime: last, MetricList }, .
     .flat()
     .filter(({ EventCategories }) => list(EventCategories).some((category) => MARKED.includes(category)))
     .sort((a, b) => a.Date.localeCompare(b.Date));
-  const marks = events.map((event, at) => {
-    const x = LEFT + ((Date.parse(event.Date) / 1000 - first) / (last - first)) * (WIDTH - LEFT);
-    return [
-      h("line", { class: "mark", x1: x, x2: x, y1: TOP, y2: y(0) }),
-      h("text", { "x": x, "y": TOP - 3, "text-anchor": at % 2 ? "start" : "end" }, at + 1),
-    ];
-  });
+  const places = events.map(
+    (event) => LEFT + ((Date.parse(event.Date) / 1000 - first) / (last - first)) * (WIDTH - LEFT),
+  );
+  const marks = [
+    places.map((x) => h("line", { class: "mark", x1: x, x2: x, y1: TOP, y2: y(0) })),
+    markLabels(places).map(({ x, from, to }) =>
+      h("text", { "x": x, "y": TOP - 3, "text-anchor": "end" }, from === to ? from : `${from}–${to}`),
+    ),
+  ];
   return [
     h(
       "svg",
@@ -78,6 +81,18 @@ function chart([{ AlignedStartTime: first, AlignedEndTime: last, MetricList }, .
     row(shown.map(({ colour, name }) => h("span", {}, h("span", { class: `dot series-${colour}` }), ` ${name}`))),
     events.map((event, at) => hint(`${at + 1}. ${dateTime(event.Date)} ${event.Message}`)),
   ];
+}
+
+/** @type {(places: number[]) => {x: number, from: number, to: number}[]} Close marks share a label, or 1 and 2 would read as 12. */
+function markLabels(places) {
+  /** @type {{x: number, from: number, to: number}[]} */
+  const labels = [];
+  for (const [at, x] of places.entries()) {
+    const last = labels.at(-1);
+    if (last && x - last.x < MARK_LABEL_WIDTH) last.to = at + 1;
+    else labels.push({ x, from: at + 1, to: at + 1 });
+  }
+  return labels;
 }
 
 /** @type {(region: string, instance: any) => HTMLElement[]} */
