@@ -58,7 +58,7 @@ struct Inner {
     place: String,
     /// Set after a write hit a device error: the state of the page cache is unknown from then on.
     is_poisoned: AtomicBool,
-    /// Why the last check found that objects cannot be read back.
+    /// Why the last health check found that the bucket cannot read objects back, if it did.
     flaw: Mutex<Option<String>>,
     owner: watch::Sender<Owner>,
 }
@@ -383,7 +383,7 @@ pub(crate) fn unsigned_bucket(config: &S3Config) -> AmazonS3Builder {
         .with_region(&config.region)
         .with_client_options(client)
         .with_retry(retry)
-        // One object is removed at a time, and not every server has bulk delete.
+        // Disable bulk deletes: objects are removed one at a time, and not every S3 server supports them.
         .with_disable_bulk_delete(true);
     if config.object_lock {
         builder = builder.with_checksum_algorithm(Checksum::SHA256);

@@ -33,7 +33,7 @@ pub trait Keys: Send + Sync {
     fn all(&self) -> Result<Vec<Key>, String>;
 }
 
-/// The first key encrypts every object.
+/// A fixed list of keys, the first of which encrypts every new object.
 impl Keys for Vec<Key> {
     fn for_object(&self, _: &ObjectName) -> Result<Option<Key>, String> {
         Ok(self.first().cloned())

@@ -1,4 +1,5 @@
-//! Object ownership in a shared archive. The data id carries its writer's id (mark), and only an owner deletes an object.
+//! Object ownership in an archive that several regions share. Each data file's name carries the id of the region history that wrote
+//! it, and only its owner deletes an object.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,9 +15,10 @@ const CONFIRMATION_WAIT: Duration = Duration::from_secs(10);
 /// A process's identity as a writer, and the set of objects that it may delete.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Owner {
-    /// The writer id that this process puts on the objects that it stores.
+    /// The id with which this process tags the archive objects that it stores, so that their owner is known.
     pub mark: Option<u32>,
-    /// The writer ids whose objects this process owns, or why they are unknown. Objects of older releases have no writer id.
+    /// The owner tags of the archive objects that this process may delete, or why they are unknown. `None` stands for objects of
+    /// older releases, which have no tag.
     pub owns: Result<BTreeSet<Option<u32>>, String>,
 }
 
@@ -35,7 +37,7 @@ impl Archive {
         self.owner().send_replace(owner);
     }
 
-    /// The writer ids whose objects this process owns. Waits briefly if they are not known yet.
+    /// The owner tags of the archive objects that this process may delete. Waits briefly if they are not known yet.
     ///
     /// # Errors
     /// [`ArchiveError::Unreachable`] while they are not known.
@@ -55,7 +57,7 @@ impl Archive {
         })
     }
 
-    /// The id of the writer that stored an object, if it recorded one.
+    /// The owner tag with which an archive object was stored, if it has one.
     ///
     /// # Errors
     /// As [`Archive::head`].

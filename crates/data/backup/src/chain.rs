@@ -28,14 +28,14 @@ pub struct LogChain<P> {
     pub ended: Option<String>,
 }
 
-/// Files that one archiver wrote into one folder, numbered from 0.
+/// A run: the consecutive log files that one archiver wrote into one archive folder, numbered from 0.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogRun<P> {
     /// The files' folder in the archive.
     pub folder: String,
-    /// The log position at which the run starts, exclusive.
+    /// The log position at which this folder's files start, exclusive.
     pub after: P,
-    /// The log position at which the run ends.
+    /// The log position at which this folder's files end.
     pub end: P,
     /// The number of files.
     pub files: u64,
@@ -59,13 +59,13 @@ pub struct ArchivedFile<P> {
 }
 
 impl<P> LogRun<P> {
-    /// The name of one of its files.
+    /// The archive object name of the log file with this number.
     #[must_use]
     pub fn file(&self, number: u64) -> String {
         format!("{}/{number:08}.log", self.folder)
     }
 
-    /// The names of all its files.
+    /// The archive object names of all log files in this folder.
     pub fn names(&self) -> impl Iterator<Item = String> {
         (0..self.files).map(|number| self.file(number))
     }
@@ -106,7 +106,7 @@ fn open_chain_mut<P>(chains: &mut [LogChain<P>]) -> Option<&mut LogChain<P>> {
     chains.last_mut().filter(|chain| chain.ended.is_none())
 }
 
-/// Starts a chain with this file. False if a chain is already open.
+/// Starts a new contiguous range (chain) of archived log with this file. False if a chain is still open.
 #[must_use]
 pub fn begin_chain<P: Copy>(
     chains: &mut Vec<LogChain<P>>,
@@ -151,7 +151,7 @@ pub fn add_file<P: Copy + Ord>(chains: &mut [LogChain<P>], file: &ArchivedFile<P
     true
 }
 
-/// Records that every write before this time is archived, without adding a file. False if no chain is open.
+/// Records that an idle database's archived log is complete up to this time, without adding a file. False if no log chain is open.
 #[must_use]
 pub fn stand_idle<P>(chains: &mut [LogChain<P>], until: UnixMillis) -> bool {
     let Some(chain) = open_chain_mut(chains) else {
@@ -171,8 +171,8 @@ pub fn end_chain<P>(chains: &mut [LogChain<P>], why: &str) -> bool {
     true
 }
 
-/// Drops each log chain's oldest runs (folders of log files), through the last one with a missing file. True if this removed the
-/// open chain.
+/// Drops from each archived log chain its oldest folders of log files, through the last one that has a missing file. True if this
+/// removed the chain that was still being appended to.
 #[must_use]
 pub fn cut_missing<P>(chains: &mut Vec<LogChain<P>>, missing: &BTreeSet<String>) -> bool {
     let was_open = open_chain(chains).is_some();

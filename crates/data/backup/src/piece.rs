@@ -51,9 +51,9 @@ pub enum PieceError {
 pub struct Slice {
     /// The file's name: relative, of plain parts.
     pub file: String,
-    /// Where the part begins.
+    /// The offset in the log file at which the byte range begins.
     pub at: u64,
-    /// How long it is.
+    /// The length of the byte range.
     pub bytes: u64,
 }
 

@@ -228,8 +228,8 @@ pub fn decide_expiry<P: Copy + Default + Ord>(
     for chain in chains {
         let own_bases = || of_chain(chain, bases).filter(|base| kept.contains(base.id.as_str()));
         let lowest = own_bases().map(|base| base.place).min();
-        // A chain without writes since its base backup needs no log. Keep its last run anyway: only the chain records the latest
-        // restorable time.
+        // A log chain without writes since its base backup needs no log. Keep its last folder of files anyway: only the chain
+        // records the latest restorable time.
         let is_restorable = own_bases().any(|base| base.at <= chain.until);
         let is_open = chain.ended.is_none();
         let last = chain.runs.len().saturating_sub(1);

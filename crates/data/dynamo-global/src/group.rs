@@ -18,7 +18,7 @@ pub enum MemberState {
     Active,
     /// The replica is leaving, and drains its replication queue.
     Leaving,
-    /// Its region has another table of that name.
+    /// The replica could not be created, because its region has another table of that name.
     Failed,
     /// The replica has left, or its region was declared lost.
     Gone,
@@ -38,7 +38,7 @@ pub struct Member {
 }
 
 impl Member {
-    /// A replica that clients use.
+    /// Creates a regular replica, which serves clients and is not a witness.
     #[must_use]
     pub fn new(region: RegionName, state: MemberState) -> Member {
         Member {

@@ -14,10 +14,10 @@ use crate::messages::{Ask, Reply};
 /// Why a replication operation failed. Only after `Unknown` may it still have taken effect.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Trouble {
-    /// The partition has split.
+    /// The key is outside this partition's range, as after a split.
     #[error("the key is in another partition")]
     Elsewhere,
-    /// The step did not take effect.
+    /// The replication operation certainly did not take effect.
     #[error("{0}")]
     Unavailable(String),
     /// The outcome is unknown.
@@ -26,7 +26,7 @@ pub enum Trouble {
 }
 
 impl Trouble {
-    /// An error for a step that did not take effect.
+    /// The error for a replication operation that certainly did not take effect.
     pub fn unavailable(why: impl ToString) -> Trouble {
         Trouble::Unavailable(why.to_string())
     }
@@ -75,7 +75,7 @@ pub struct Hold {
 
 /// A replica that believes it leads its partition. Its state is committed, but may be stale.
 pub trait Leader: Sync {
-    /// Its state.
+    /// The partition's local state.
     fn partition(&self) -> &Partition;
 
     /// Whether it still takes itself for the leader.

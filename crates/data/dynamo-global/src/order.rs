@@ -20,8 +20,8 @@ pub(crate) const PATIENCE: Duration = Duration::from_millis(800);
 
 /// Waits until the item's write that precedes `version` is applied. False if the deadline passes first.
 ///
-/// A lost region may have had the only copy of the preceding write. So once a replica has left, the version goes ahead at the
-/// deadline.
+/// A lost region may have had the only copy of the preceding write. So once a replica has left the table, `version` is allowed to
+/// proceed at the deadline.
 pub(crate) async fn comes_in_turn(
     leader: &impl Leader,
     version: &Version,

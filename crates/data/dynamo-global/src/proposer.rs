@@ -140,7 +140,7 @@ pub(crate) fn ask_all(
         .collect()
 }
 
-/// The reply of the quickest region that gives one.
+/// The first reply from any peer region.
 pub(crate) async fn first_reply(
     replies: &mut FuturesUnordered<impl Future<Output = Result<Reply, Trouble>>>,
 ) -> Result<Reply, Trouble> {

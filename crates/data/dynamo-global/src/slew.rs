@@ -1,4 +1,4 @@
-//! Keeps a hybrid clock running that is ahead of real time, as after some host's clock was ahead.
+//! Slews a hybrid logical clock that is ahead of real time, as after some host's clock was wrong.
 //!
 //! Otherwise such a clock would only count writes until real time has caught up, so the region with more writes would win, and
 //! not the later write. Every leader moves it at half speed instead. Gossip rounds align the regions, and real time still catches

@@ -92,7 +92,7 @@ impl Work<'_> {
         }
     }
 
-    /// Why a write no longer fits: the partition has split, or its indexes have changed, since it was evaluated.
+    /// Why a write can no longer be applied, if so: the partition has split, or its indexes have changed, since it was evaluated.
     pub(crate) fn outdated(&self, write: &WriteEffect) -> Option<Outcome> {
         if !self.spec().range.contains(write.position()) {
             return Some(Outcome::WrongPartition);
@@ -166,7 +166,7 @@ impl Work<'_> {
         Ok(())
     }
 
-    /// Where the hash part of a row's key ends.
+    /// The offset at which the partition key ends within a row's storage key.
     fn hash_end(&self, key: &[u8]) -> Result<usize, StoreError> {
         let mut rest = key.get(8..).ok_or(StoreError::Damaged("effect"))?;
         for (_, kind) in &self.spec().schema.hash {

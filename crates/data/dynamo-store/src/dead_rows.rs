@@ -41,9 +41,9 @@ impl DeadRows {
 }
 
 impl Shared {
-    /// Bounds a scan over tombstones: returns the key up to which a read of `rows` meets at most `count` rows of each file with
-    /// many tombstones. None if that holds for all of them. The key is that of a row or of a tombstone, so a client can go on
-    /// from it.
+    /// Bounds a scan over tombstones. Returns the key at which to stop, so that the scan of `rows` meets at most `count` rows of
+    /// each file with many tombstones. None if the whole range is within that bound. The key belongs to a row or a tombstone, so a
+    /// client can resume from it.
     pub(crate) fn fence(
         &self,
         rows: &Range<Vec<u8>>,

@@ -68,7 +68,7 @@ impl<'a> ItemView<'a> {
     }
 }
 
-/// `[position][hash][index range][range]`; nothing when the item is not in the index.
+/// The key of the item's row in an LSI: `[position][hash][index range][range]`. None if the item is not in the index.
 pub(crate) fn local_key(
     index: &LocalIndex,
     position: u64,

@@ -13,13 +13,13 @@ use crate::record;
 use crate::sharing::ShareEffect;
 use crate::spec::{GlobalIndex, PartitionId, SourceId, TxnId, position_of};
 
-/// One state change in a partition's Raft log. Callers serialize their own with [`Effect::encode`].
+/// One state change in a partition's Raft log. Callers serialize those that they build with [`Effect::encode`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Effect {
-    /// One item written; made by `evaluate`.
+    /// Writes one item. Built by `evaluate`.
     Write(WriteEffect),
-    /// Items locked for a transaction; made by `prepare`.
+    /// Locks items for a transaction. Built by `prepare`.
     Prepare(PrepareEffect),
     /// Commits a prepared transaction. Logs of format 1 have this in place of `CommitAt`.
     Commit {
@@ -48,7 +48,7 @@ pub enum Effect {
         /// The base partition and its lowest accepted generation.
         source: SourceId,
     },
-    /// The partition gives the upper part of its range to another.
+    /// Splits the partition: the upper part of its hash range goes to a new partition.
     Split {
         /// The first hash position of the new partition.
         at: u64,
@@ -98,7 +98,7 @@ pub enum Effect {
     Share(ShareEffect),
 }
 
-/// One item written.
+/// The Raft log entry that writes one item.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteEffect {
     pub(crate) key: Bytes,
@@ -136,7 +136,7 @@ pub(crate) struct RowChange {
     pub(crate) put: bool,
 }
 
-/// Items locked for a transaction.
+/// The Raft log entry that locks items for a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PrepareEffect {
     pub(crate) txn: TxnId,
@@ -210,15 +210,15 @@ impl Effect {
 /// The result of applying one Raft log entry. The same on every replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// Done.
+    /// The log entry was applied.
     Applied,
-    /// Nothing was left to do.
+    /// The log entry had nothing left to change.
     Ignored,
     /// A key is not in the range any more: the caller routes the request again.
     WrongPartition,
     /// The indexes changed after the write was evaluated: the caller evaluates again.
     Stale,
-    /// Not possible in this state: a locked item, a split outside the range, a fenced source.
+    /// The partition's state forbids the log entry: an item is locked, a split point is outside the range, or the sender is fenced.
     Refused,
     /// A backfill reached this row; none at the end.
     Next(Option<Vec<u8>>),

@@ -13,7 +13,7 @@ pub enum StoreError {
     /// Reading or writing a snapshot or a temporary file failed.
     #[error("file: {0}")]
     Io(#[from] std::io::Error),
-    /// Bytes on disk, in an effect or in a snapshot are not what this build writes.
+    /// Bytes on disk, in a Raft log entry or in a snapshot are corrupt, or in a format that this build does not write.
     #[error("damaged: {0}")]
     Damaged(&'static str),
     /// An earlier failure stopped this partition.
@@ -68,7 +68,7 @@ pub enum WriteError {
         /// The current item.
         old: Option<Item>,
     },
-    /// AWS's `ValidationException`; an item that is too large among them.
+    /// AWS's `ValidationException`, as for an item that is too large.
     #[error(transparent)]
     Validation(#[from] ValidationError),
     /// A transaction that has not ended holds the item.

@@ -113,7 +113,7 @@ pub(crate) struct OneWrite {
     pub(crate) answer: WriteAnswer,
 }
 
-/// The item afterwards.
+/// An item as a write leaves it.
 struct Change<'a> {
     item: Option<Cow<'a, Item>>,
     updated_old: Option<Item>,
@@ -333,7 +333,7 @@ impl Evaluation<'_> {
         }
     }
 
-    /// Says how large the item collection becomes, and refuses when it grows past its limit.
+    /// Adds the item collection's new size to the write's result, and refuses a write that grows it past its limit.
     fn answer_collection(
         &self,
         op: &WriteOp,

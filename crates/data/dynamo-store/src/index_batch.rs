@@ -38,7 +38,7 @@ impl Partition {
         self.inner.sound(read.collect())
     }
 
-    /// The sequence of the last entry that was ever put into the outbox; 0 before the first.
+    /// The sequence number of the last GSI update ever queued in the outbox; 0 before the first.
     #[must_use]
     pub fn outbox_last(&self) -> u64 {
         self.inner.state().head.outbox_next.saturating_sub(1)
@@ -50,7 +50,7 @@ impl Partition {
         self.inner.state().head.outbox_len
     }
 
-    /// The last sequence that this index partition applied from the source's partition; 0 before the first.
+    /// The sequence number of the last update that this GSI partition applied from this base partition; 0 before the first.
     ///
     /// # Errors
     /// When the store failed.

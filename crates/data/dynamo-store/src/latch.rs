@@ -1,4 +1,4 @@
-//! Latches: one writer for each key between its evaluation and the end of its proposal.
+//! Latches: in-memory key locks, held from a write's evaluation until its Raft proposal ends.
 //!
 //! Owns who holds which key on this node. Nothing of it is on disk: a latch says nothing to other replicas.
 //!

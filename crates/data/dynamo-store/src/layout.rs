@@ -191,7 +191,7 @@ pub(crate) fn partitions() -> [u8; 1] {
     [PARTITIONS]
 }
 
-/// The partition whose specification stands in this row, if it is such a row.
+/// The partition's id, if this is the key of a partition's specification row.
 pub(crate) fn is_spec_row(key: &[u8]) -> Option<PartitionId> {
     match key {
         [PARTITIONS, id @ .., SPEC] => Some(PartitionId(u64::from_be_bytes(id.try_into().ok()?))),

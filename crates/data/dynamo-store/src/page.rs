@@ -39,7 +39,7 @@ pub struct Wanted {
     pub filter: Option<Condition>,
     /// The projection of the returned items.
     pub projection: Option<Projection>,
-    /// Only how many, no items.
+    /// Whether to return only the count of items.
     pub count_only: bool,
     /// For a local index: read the whole items from the table.
     pub whole_items: bool,
@@ -50,15 +50,15 @@ pub struct Wanted {
 pub struct Page {
     /// The items, unless only the count is wanted.
     pub items: Vec<Item>,
-    /// How many passed the filter.
+    /// The number of rows that passed the filter.
     pub count: u32,
-    /// How many were read.
+    /// The number of rows read, before the filter.
     pub scanned_count: u32,
-    /// The size of what was read, for capacity.
+    /// The size of the rows read, from which the consumed capacity is computed.
     pub bytes: u64,
     /// Additional read units (4 KB, strongly consistent) for full items that an LSI read fetched from the base table.
     pub fetched_units: u64,
-    /// The key of the last row that was read or passed as deleted; nothing when there are no more rows.
+    /// The key of the last row that was read or skipped as a tombstone, at which the next page resumes; none at the end.
     pub last: Option<Item>,
 }
 

@@ -37,9 +37,9 @@ pub(crate) struct Shared {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Described {
     pub(crate) spec: PartitionSpec,
-    /// Raised with each change of the indexes.
+    /// The revision of the index definitions, incremented with each change.
     pub(crate) revision: u32,
-    /// Raised with each split.
+    /// The partition's split generation, incremented with each split.
     pub(crate) generation: u32,
     /// The sender ids that this partition's GSI updates had before a split. GSIs must fence them off before they accept this
     /// partition's entries.
@@ -50,7 +50,7 @@ pub(crate) struct Described {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Status {
     Serving,
-    /// A snapshot is being read; its rows are there in part.
+    /// A Raft snapshot is being installed, and only some of its rows are stored.
     Loading,
     /// The partition is being deleted, or is being bulk loaded and will be deleted unless the load completes.
     Removing,
@@ -65,7 +65,8 @@ pub(crate) struct Head {
     pub(crate) bytes: u64,
     pub(crate) outbox_next: u64,
     pub(crate) outbox_len: u64,
-    /// The outbox has only tombstones below this, which its reads need not walk over. The first trim after a start sets it.
+    /// The outbox (the queue of GSI updates) has only tombstones below this sequence number, so reads skip them. The first trim
+    /// after a start sets it.
     #[serde(skip)]
     pub(crate) outbox_floor: u64,
     /// The number of keys locked by prepared transactions.
@@ -221,7 +222,7 @@ impl Partition {
         self.inner.state().described.revision
     }
 
-    /// Up to where the log is applied; nothing before the first batch, and while a snapshot is missing.
+    /// The applied Raft log position; none before the first batch, and while a snapshot install is incomplete.
     ///
     /// # Errors
     /// When the partition was stopped.
@@ -376,7 +377,7 @@ impl Inner {
         }
     }
 
-    /// Stops the partition when `result` is a failure.
+    /// Passes `result` through, and stops the partition for good if it is an error.
     pub(crate) fn sound<T>(&self, result: Result<T, StoreError>) -> Result<T, StoreError> {
         result.inspect_err(|error| {
             tracing::error!(partition = self.id.0, %error, "the partition stops");

@@ -21,7 +21,7 @@ pub struct QueryPlan {
     pub index: IndexRef,
     /// The key condition: one hash key, and a range of sort keys.
     pub condition: KeyCondition,
-    /// In rising order.
+    /// Whether the query returns rows in ascending sort key order.
     pub forward: bool,
     /// The exclusive start key: the previous page's `last`.
     pub start: Option<Item>,

@@ -1,4 +1,4 @@
-//! All rows of a range of hash positions: found, and removed.
+//! Scans and deletes all rows of a range of hash positions.
 
 use quorate_journal::encrypted::Snapshot;
 

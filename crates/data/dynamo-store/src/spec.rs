@@ -120,7 +120,7 @@ pub struct PartitionSpec {
     pub global_indexes: Vec<GlobalIndex>,
     /// The TTL attribute, whose value is in seconds since 1970.
     pub ttl_attribute: Option<String>,
-    /// Items or index rows.
+    /// Whether the partition holds a table's items or a GSI's rows.
     pub kind: PartitionKind,
 }
 
@@ -218,7 +218,7 @@ impl PartitionSpec {
     }
 }
 
-/// `[position][hash][range]`, and behind it `[hash][range]` of the table's key when the row is an index's.
+/// A row's storage key: `[position][hash][range]`, followed in an index by the base table's `[hash][range]`.
 pub(crate) fn row_key(
     schema: &KeySchema,
     base: Option<&KeySchema>,

@@ -18,11 +18,11 @@ use crate::work::Work;
 /// Where a partition would be split into halves of about the same bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SplitPlan {
-    /// The first position of the upper part.
+    /// The first hash position of the split's new (upper) partition.
     pub at: u64,
-    /// The upper part's items.
+    /// The item count of the split's new (upper) partition.
     pub right_items: u64,
-    /// The upper part's bytes.
+    /// The size in bytes of the split's new (upper) partition.
     pub right_bytes: u64,
 }
 

@@ -26,19 +26,19 @@ pub enum WriteOp {
     Update {
         /// Its key.
         key: Item,
-        /// How.
+        /// The update to apply.
         update: Update,
         /// The condition on the existing item.
         condition: Option<Condition>,
     },
-    /// Nothing changes, in a transaction: the item is locked and its condition checked.
+    /// A transaction's condition check: the item is locked and its condition evaluated, but nothing is written.
     Check {
         /// Its key.
         key: Item,
         /// The condition on the existing item.
         condition: Condition,
     },
-    /// The service deletes the item if it has expired and was not renewed.
+    /// A TTL deletion: deletes the item only if it is still expired.
     Expire {
         /// Its key.
         key: Item,
@@ -93,15 +93,15 @@ pub struct Evaluated {
 pub struct WriteAnswer {
     /// The item before.
     pub old: Option<Item>,
-    /// The item afterwards; only of an update: of a put the caller has it.
+    /// The item after an update. It is omitted for a put, whose caller already has it.
     pub new: Option<Item>,
     /// The updated attributes before the write.
     pub updated_old: Option<Item>,
     /// The updated attributes after the write.
     pub updated_new: Option<Item>,
-    /// The size before; 0 without an item.
+    /// The item's size before the write; 0 if it did not exist.
     pub old_bytes: usize,
-    /// The size afterwards.
+    /// The item's size after the write.
     pub new_bytes: usize,
     /// The write units consumed in each changed index.
     pub index_units: Vec<IndexUnits>,

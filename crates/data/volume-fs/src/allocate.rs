@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use crate::error::FsError;
 
-/// How many free runs are examined before pages are taken from the end.
+/// The number of free page ranges that an allocation examines before it takes pages from the volume's end.
 const TRIES_MAX: usize = 64;
 
 /// A contiguous range of pages.
@@ -135,7 +135,7 @@ impl Allocator {
         Run { start, len }
     }
 
-    /// Gives pages back.
+    /// Frees a range of pages.
     pub(crate) fn give(&mut self, run: Run) {
         let mut start = run.start;
         let mut len = run.len;

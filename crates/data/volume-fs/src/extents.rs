@@ -39,7 +39,7 @@ impl Extents {
         self.map.iter().map(|(block, extent)| (*block, *extent))
     }
 
-    /// The block's page, and how many blocks from this one on lie in pages in a row.
+    /// The volume page that holds this file block, and the number of blocks from it on that are in consecutive pages.
     pub(crate) fn find(&self, block: u64) -> Option<(u64, u64)> {
         let (first, extent) = self.at_or_before(block)?;
         let inside = block - first;

@@ -65,7 +65,7 @@ pub(crate) struct Inode {
     pub(crate) extents: Extents,
     /// The folder's entries; none for other inodes.
     pub(crate) folder: Option<Folder>,
-    /// Entries that name it.
+    /// The number of directory entries that refer to this inode.
     pub(crate) links: u32,
     /// The kernel's lookup count.
     pub(crate) lookups: u64,

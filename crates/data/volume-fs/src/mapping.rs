@@ -65,7 +65,7 @@ impl State {
         Ok(fresh)
     }
 
-    /// Takes up to `want` pages for the blocks from `block` on: next to those of the blocks before, where that can be had.
+    /// Allocates up to `want` pages for a file's blocks from `block` on, adjacent to the preceding blocks' pages if possible.
     fn take_for(&mut self, ino: u64, block: u64, want: u64) -> Result<Run, FsError> {
         let extents = &self.inode(ino)?.extents;
         let before = block.checked_sub(1).and_then(|before| extents.find(before));
@@ -110,7 +110,7 @@ impl State {
         })
     }
 
-    /// Maps blocks that have no pages to these ones.
+    /// Maps a file's unmapped blocks to this range of pages.
     pub(crate) fn map_run(
         &mut self,
         unit: &mut Unit,

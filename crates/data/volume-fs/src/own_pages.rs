@@ -138,7 +138,7 @@ impl OwnPages {
         Ok(())
     }
 
-    /// Has a page read as zeros.
+    /// Makes a locally stored page read as zeros.
     pub(crate) fn discard(&mut self, page: u64) {
         self.forget(page);
         self.note(page, None);

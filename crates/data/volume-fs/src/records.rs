@@ -15,7 +15,7 @@ pub(crate) struct InodeRow {
     pub(crate) gid: u32,
     pub(crate) rdev: u32,
     pub(crate) size: u64,
-    /// Nanoseconds since 1970, as the other times.
+    /// The modification time in nanoseconds since 1970. The other timestamps use the same unit.
     pub(crate) mtime: i64,
     pub(crate) ctime: i64,
     pub(crate) atime: i64,
@@ -87,7 +87,7 @@ impl ExtentRow {
 pub(crate) struct EntryRow<'a> {
     pub(crate) parent: u64,
     pub(crate) ino: u64,
-    /// 1 to 255 bytes.
+    /// The directory entry's name, of 1 to 255 bytes.
     pub(crate) name: &'a [u8],
 }
 

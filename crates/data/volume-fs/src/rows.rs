@@ -119,7 +119,7 @@ impl Rows {
         self.roomy.insert(page);
     }
 
-    /// Takes `count` slots in a row; none when the heap must grow first.
+    /// Allocates `count` consecutive slots for a metadata row; none if the heap must grow first.
     pub(crate) fn take(&mut self, count: usize) -> Option<RowId> {
         let found = self.roomy.iter().take(TRIES_MAX).chain(self.roomy.last());
         let (page, slot) = found

@@ -20,7 +20,7 @@ use crate::unit::{Name, Unit};
 /// How many pages the metadata heap grows by at least and at most.
 const GROWTH_MIN: u64 = 8;
 const GROWTH_MAX: u64 = 1024;
-/// Pages that data may not take: space for the rows of operations that free pages.
+/// Pages that file data may not use. They are reserved for the metadata rows of operations that free pages.
 pub(crate) const SPARE_PAGES: u64 = 16;
 
 #[derive(Debug)]
@@ -248,7 +248,7 @@ impl State {
         entry
     }
 
-    /// Has a name stand for another inode.
+    /// Points an existing directory entry at another inode.
     pub(crate) fn change_entry(&mut self, unit: &mut Unit, parent: u64, name: &[u8], ino: u64) {
         let folders = |state: &State, ino| u32::from(state.inodes[&ino].folder.is_some());
         let folder = self.inodes[&parent].folder.as_ref().expect("a folder");

@@ -24,7 +24,7 @@ const USER: u32 = 65_534;
 const PAGE_BYTES: usize = 16_384;
 const WRITERS: usize = 6;
 
-/// Accounts among which money moves, and a note of each move. Little memory, so that pages are written all the time.
+/// The test schema: bank accounts, and a row for each transfer. The server has little memory, so it writes pages all the time.
 const SCHEMA: &str = "
     create table accounts (id int primary key, balance bigint not null, pad varchar(400) not null, key (balance));
     create table moves (id bigint auto_increment primary key, amount int not null, note varchar(300) not null, key (note));
@@ -293,7 +293,7 @@ fn crash_under_load(program: Program) {
         };
         let acknowledged = count(&engine);
         place.file_system().sync_all().unwrap();
-        // A crash at any time from here on.
+        // The simulated crash may cut the volume's log at any point from this sync on.
         let synced = place.pages.synced();
         let work = format!("call work({seconds})");
         let writers: Vec<Child> = (0..WRITERS)

@@ -39,7 +39,7 @@ fn check(engine: &Engine) {
     run(engine
         .client("pg_amcheck")
         .args(["--heapallindexed", "postgres"]));
-    // A crash may come before the first payment: the history is empty then, and its sum no number.
+    // A crash may precede pgbench's first transaction. `pgbench_history` is then empty, and its sum is NULL.
     let sums = engine.sql(
         "with paid as (select coalesce(sum(delta), 0) as total from pgbench_history)
          select (select sum(abalance) from pgbench_accounts) = total
@@ -48,7 +48,7 @@ fn check(engine: &Engine) {
     assert_eq!(sums, "t", "money is neither made nor lost");
 }
 
-/// Writes for a while, crashes at a random place, again and again.
+/// Repeatedly runs pgbench for a while, and then simulates a crash at a random point of the volume's log.
 fn crashes(page_bytes: usize, settings: &[&str]) {
     let seconds = number("QUORATE_VOLUME_FS_SECONDS", 2).to_string();
     let mut place = Place::new(MemoryPages::new(page_bytes, 1 << 20));
@@ -63,7 +63,7 @@ fn crashes(page_bytes: usize, settings: &[&str]) {
         let data = data_folder(&place);
         let engine = Engine::start(&data, place.folder(), settings);
         let acknowledged = engine.sql("select count(*) from pgbench_history");
-        // A crash at any time from here on.
+        // The simulated crash may cut the volume's log at any point from this sync on.
         let synced = place.pages.synced();
         let mut bench = engine.client("pgbench");
         bench.args(["-n", "-c", "8", "-j", "2", "-T", &seconds]);

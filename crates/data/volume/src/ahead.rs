@@ -1,9 +1,9 @@
 //! Read-ahead: a cache miss also fetches the surrounding chunk of pages, in the same RPC.
 //!
-//! An engine that replays its log asks for pages one by one, in no order, and for most of what lies near them sooner or
-//! later. A call costs as much as a few pages in it. Whoever reads at random in a volume that is larger than its memory gains
-//! nothing: reading ahead is paid with **credit**, which is earned by pages that were read ahead and then asked for, and by
-//! each page that was missing. So what is read ahead in vain is, in the long run, at most one page for each that was missing.
+//! An engine that replays its log requests pages one by one, in no order, and sooner or later most of their neighbours. An RPC's
+//! overhead equals the cost of a few pages. Random reads of a volume larger than memory gain nothing, so prefetching spends
+//! **credit**, which cache misses and hits on prefetched pages earn. In the long run, at most one page is prefetched in vain for
+//! each miss.
 //!
 //! Invariant: each chunk has at most one RPC in flight. A reader that misses another page of it waits, and checks the cache
 //! again.
@@ -34,7 +34,7 @@ pub(crate) struct ReadAhead {
 
 struct State {
     credit: u64,
-    /// Chunks that are being read.
+    /// The chunks of pages that read-ahead is currently fetching.
     under_way: HashSet<u64>,
 }
 
@@ -52,15 +52,15 @@ pub(crate) struct Polled<'a> {
 
 /// A reader's action after a cache miss.
 enum Turn<'a> {
-    /// Read the chunk, and drop this when its pages are in memory.
+    /// Prefetch the missing page's whole chunk, and drop this guard once its pages are cached.
     Ahead(UnderWay<'a>),
-    /// Read what is missing and nothing else.
+    /// Fetch only the missing pages, without read-ahead.
     Alone,
     /// Check the cache again: another reader has fetched the chunk meanwhile.
     PollAgain,
 }
 
-/// A chunk that is being read.
+/// A guard that marks a read-ahead chunk of pages as being fetched.
 struct UnderWay<'a> {
     of: &'a ReadAhead,
     chunk: u64,
@@ -136,7 +136,8 @@ impl ReadAhead {
         }
     }
 
-    /// The pages of a page's chunk. It ends with its group, because a call reads from one group.
+    /// The page range of the read-ahead chunk that contains `page`. It ends with the protection group, as an RPC reads only one
+    /// group.
     fn chunk(page: PageId, sizes: GroupSizes) -> Range<u64> {
         let first = page.0 - page.0 % CHUNK_PAGES;
         let group = sizes.pages_of(sizes.group_of(page));
@@ -195,7 +196,8 @@ impl Drop for UnderWay<'_> {
 mod tests {
     use super::*;
 
-    /// Misses one page in each chunk, then requests `of_each` of the prefetched pages. Returns how many pages were prefetched.
+    /// Simulates a cache miss in each read-ahead chunk, then hits on `of_each` of its prefetched pages. Returns the pages
+    /// prefetched.
     fn miss(ahead: &ReadAhead, chunks: Range<u64>, of_each: u64) -> u64 {
         let mut pages = 0;
         for chunk in chunks {

@@ -83,7 +83,7 @@ impl PageCache {
         true
     }
 
-    /// As [`PageCache::fetched`], of a page that nobody has asked for.
+    /// Caches a prefetched page, like [`PageCache::fetched`].
     pub(crate) fn fetched_ahead(&mut self, page: PageId, bytes: Bytes, at: Lsn) {
         if self.gone <= at && !self.has(page) {
             self.put(page, bytes, Lsn(0), true);

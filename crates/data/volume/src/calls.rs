@@ -50,7 +50,7 @@ pub(crate) struct AppendTo {
 }
 
 impl AppendTo {
-    /// The records' payload, counted once for each copy.
+    /// The payload bytes of the request's records, multiplied by the number of copies that receive them.
     pub(crate) fn payload_bytes(&self) -> u64 {
         let records = self.append.records.iter();
         records
@@ -116,7 +116,7 @@ pub struct ListedPages {
 /// A segment's pages.
 pub(crate) type PagesListed = Result<ListedPages, SegmentError>;
 
-/// A segment's pages, and the runs of those among them that may have changed.
+/// A response that lists a segment's pages, and the ranges among them that may have changed.
 pub(crate) type ChangesListed = Result<(ListedPages, Vec<(PageId, u64)>), SegmentError>;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -204,7 +204,7 @@ pub struct TimeMark {
 /// A segment's progress, size and health.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SegmentStatus {
-    /// Bytes of its pages, those that it shares with the segment that it was forked from not among them.
+    /// Bytes of the segment's pages, excluding those that a clone shares with its source segment.
     pub page_bytes: u64,
     /// The segment complete LSN: the end of the segment's gapless chain of records.
     pub scl: Lsn,
@@ -214,7 +214,7 @@ pub struct SegmentStatus {
     pub complete: Complete,
     /// The LSN up to which the segment's records are applied to its pages.
     pub coalesced: Lsn,
-    /// Whether records are known to exist that it lacks.
+    /// Whether the segment knows that it is missing log records.
     pub lacks_records: bool,
     /// Bytes of records and pages on disk.
     pub bytes: u64,
@@ -236,7 +236,7 @@ pub enum SegmentError {
     /// The segment has not yet received all records that the read needs.
     #[error("the segment is complete only up to {0}")]
     Behind(Lsn),
-    /// Versions that old are not kept.
+    /// The segment no longer keeps page versions as old as the requested LSN.
     #[error("versions that old are not kept")]
     TooOld,
     /// The disk failed, or what it holds is damaged.

@@ -14,7 +14,7 @@ use crate::protocol::{GroupIndex, Lsn, READ_QUORUM, SegmentId};
 
 /// Longest wait for one segment's answer.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long is waited for further answers once each group has given one.
+/// How long to wait for further segments' responses once each protection group has responded.
 pub(crate) const MORE_ANSWERS: Duration = Duration::from_millis(50);
 
 /// Queries a volume's segments for their progress, and holds page versions for a view.
@@ -57,8 +57,8 @@ impl Finder {
         Some((at, tails))
     }
 
-    /// An upper bound on acknowledged LSNs: the highest record that one of a read quorum has, of all groups. Every acknowledged
-    /// record is on four copies of six, so any three have one of them. None when three of a group's present set do not answer.
+    /// An upper bound on acknowledged LSNs: the highest LSN that a read quorum of any protection group reports. Each acknowledged
+    /// record is on four of six copies, so any three include it. None if some group has no read quorum of responses.
     pub(crate) async fn reached(&self) -> Option<Lsn> {
         self.bound(&self.statuses().await)
     }

@@ -82,7 +82,7 @@ impl Layout {
 }
 
 impl GroupLayout {
-    /// The group's copies on each node: a node is called once for all that it holds.
+    /// The protection group's copy numbers by node, so that one RPC can serve all copies on a node.
     #[must_use]
     pub fn by_node(&self) -> BTreeMap<Place, Vec<u32>> {
         let mut nodes: BTreeMap<Place, Vec<u32>> = BTreeMap::new();

@@ -17,7 +17,7 @@ const TRY_AGAIN: Duration = Duration::from_millis(100);
 const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
 
 impl Reading {
-    /// The next pages of a group from `from` on that may be something else than zeros.
+    /// Lists the next batch of a protection group's possibly non-zero pages, starting at `from`.
     pub(crate) async fn list(
         &self,
         group: GroupIndex,

@@ -83,7 +83,7 @@ pub enum Content {
 pub enum Point {
     /// A consistency point: recovery may end here.
     Consistent,
-    /// Something half done, such as half a page of an engine: recovery must not end here.
+    /// Not a consistency point, as after half of a database page: recovery must not end here.
     Inside,
 }
 
@@ -96,7 +96,7 @@ pub enum PagesError {
     /// The page lies beyond the end.
     #[error("page {0} lies beyond the end of the volume")]
     BeyondEnd(PageId),
-    /// No space, here or at the segments.
+    /// The disk is full, on this node or on the segments' nodes.
     #[error("no space is left: {0}")]
     NoSpace(String),
     /// This view of the volume is for reading.

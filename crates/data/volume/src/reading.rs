@@ -26,7 +26,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 const TRY_AGAIN: Duration = Duration::from_millis(100);
 /// The overall timeout for a read, including retries.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
-/// Pages of one call.
+/// Maximum pages in one read RPC.
 pub(crate) const PAGES_MAX: usize = 256;
 
 /// Where in the log to read a group.
@@ -39,7 +39,7 @@ pub(crate) struct ReadPoint {
     pub(crate) need: Lsn,
 }
 
-/// The reading side of a volume.
+/// Reads a volume's pages from its segments.
 pub(crate) struct Reading {
     pub(crate) caller: Arc<Caller>,
     layout: RwLock<Layout>,

@@ -18,8 +18,8 @@ impl Finder {
     /// Determines the log's state from a read quorum of each group. It includes all acknowledged writes, and possibly more. None
     /// without a quorum, or if the durable LSN advanced meanwhile.
     ///
-    /// All answers have to be of segments that were asked when the highest VDL among them was complete already (see
-    /// [`find`]): so they are asked twice.
+    /// The segments are queried twice, because the highest VDL that they report must have been durable before the queries (see
+    /// [`find`]).
     pub(crate) async fn survey(&self) -> Option<Found> {
         let known = highest_vdl(&self.ask().await?);
         let answers = self.ask().await?;

@@ -79,8 +79,8 @@ impl VolumeView {
         Ok(VolumeView::start(finder, own, at, tails))
     }
 
-    /// Opens a view that has all that was acknowledged before the call. With a writer at work this waits until segments
-    /// know so much to be complete. Without one they may never come to know: then the volume has to be opened first.
+    /// Opens a view that includes every write acknowledged before the call. It waits until the segments learn that those writes are
+    /// durable. Only a writer tells them, so without one the volume may have to be opened for writing first.
     ///
     /// # Errors
     /// When a read quorum of each group does not report the acknowledged writes as durable within `within`.
@@ -114,9 +114,8 @@ impl VolumeView {
         }
     }
 
-    /// Opens a read view that has all that was acknowledged, where nobody writes and nobody may be able to: three segments of each
-    /// group are enough. It may have what a later recovery cuts off; whoever reads it has to begin again when a writer is
-    /// there.
+    /// Opens a read view of all acknowledged writes without a writer, from a read quorum (three segments) of each group. It may
+    /// include records that a later recovery truncates, so its reader must start over once a writer exists.
     ///
     /// # Errors
     /// When three segments of each group do not answer within `within`.
@@ -214,7 +213,7 @@ impl VolumeView {
         self.tails.iter().map(complete).collect()
     }
 
-    /// The next pages of a group from `from` on: all that are something else than zeros are among them. Blocks.
+    /// Lists the next batch of a protection group's possibly non-zero pages, starting at `from`. Blocks.
     ///
     /// # Errors
     /// When no segment of the group answers.
@@ -229,7 +228,7 @@ impl VolumeView {
         self.runtime.block_on(self.reading.list(group, from, point))
     }
 
-    /// All pages that may be something else than zeros, and those among them that may have changed after `since`. Blocks.
+    /// Lists all possibly non-zero pages, and those among them that may have changed after `since`. Blocks.
     pub(crate) fn list_changes(&self, since: Lsn) -> Result<(PageRuns, PageRuns), PagesError> {
         let mut all = PageRuns::default();
         let mut changed = PageRuns::default();

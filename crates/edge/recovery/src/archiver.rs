@@ -72,14 +72,14 @@ struct State {
     has_lost_copies: bool,
 }
 
-/// The leader's view of who writes to the archive. After a change of it, backups may be missing.
+/// The catalog leader's view of the nodes that write to the archive. After any change in it, backups may be missing.
 #[derive(PartialEq)]
 struct Writers {
     term: u64,
     history: u32,
     /// The revisions of the nodes' catalog records, which change whenever a node restarts.
     starts: Vec<Revision>,
-    /// The live nodes that do not report the region's catalog backups as missing from their archive.
+    /// The live nodes whose archive has the region's catalog backups, as far as their reports show.
     with_history: Vec<NodeId>,
 }
 
@@ -215,7 +215,7 @@ impl CatalogArchiver {
             .is_some_and(|voter| voter.sessions().is_ok())
     }
 
-    /// The catalog's backup history record, from this node's local view. The initial history (timeline) if there is no record.
+    /// The catalog record that tracks the region's catalog backups, from this node's local view; the initial one if there is none.
     fn seen(&self) -> Result<ArchiveHistory, CatalogError> {
         let stored = self.catalog.view().read(ArchiveHistory::ID)?;
         Ok(stored.map_or_else(|| self.first.clone(), |stored| stored.record))

@@ -77,7 +77,7 @@ pub(crate) async fn find_missing(
     Ok(missing)
 }
 
-/// Withdraws the backups that still need one of these objects. One that has expired since is not listed any more.
+/// Withdraws the backups that need one of these missing archive objects. Backups that have expired meanwhile are ignored.
 pub(crate) async fn set_aside(
     catalog: &Catalog,
     missing: &BTreeSet<String>,
@@ -167,7 +167,7 @@ async fn change(
     .await
 }
 
-/// A sentence for the operator about recent losses.
+/// The operator's warning about backups that recently went missing from the archive, if any.
 pub(crate) fn warning(view: &View) -> Result<Option<String>, CatalogError> {
     let now = UnixMillis::now();
     let recent = view.select(|it: &MissingBackup| now.millis_since(it.since) < WARN_MS)?;

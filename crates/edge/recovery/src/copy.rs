@@ -31,7 +31,7 @@ pub struct CatalogCopy {
     pub history: String,
     /// When that history (timeline) began.
     pub since: UnixMillis,
-    /// When the copy was made.
+    /// When this backup of the catalog was made.
     pub written_at: UnixMillis,
     pub(crate) token: u64,
     /// The catalog records that describe the resources' backups, compressed but not encrypted.
@@ -47,7 +47,7 @@ pub(crate) fn folder_of(
     format!("{ROOT}/{region}/{:08x}", history.id).parse()
 }
 
-/// The object name of a history's latest announced catalog backup. Names sort by backup number.
+/// The archive object name of the latest catalog backup that this record announces. Names sort by backup number.
 pub(crate) fn name_of(
     region: &RegionName,
     history: &ArchiveHistory,
@@ -154,8 +154,8 @@ impl CatalogCopy {
     }
 }
 
-/// Chooses the catalog histories (timelines) to restore: the `named` ones, or else each region's latest. Histories that ran side
-/// by side are not chosen between: one of them may be a rehearsal.
+/// Chooses the catalog histories (timelines) to restore: the `named` ones, or else each region's latest. It never picks one of two
+/// that ran concurrently, since one may be a restore rehearsal.
 pub(crate) fn choose_histories(
     mut copies: Vec<CatalogCopy>,
     named: &[String],

@@ -15,9 +15,10 @@ pub(crate) struct ArchiveHistory {
     /// The history's id. It names the folder of catalog backups, and marks the archive objects that this history (timeline) writes.
     pub(crate) id: u32,
     pub(crate) since: UnixMillis,
-    /// The ids of the histories (timelines) whose archive objects this region may delete.
+    /// The catalog histories (timelines) whose archive objects this region may delete. Each object carries the id of the history
+    /// that stored it; `None` stands for objects of older releases, which carry none.
     pub(crate) owns: BTreeSet<Option<u32>>,
-    /// The writer ids of this history's ancestors.
+    /// The ids of the catalog histories (timelines) from which this one descends by disaster recovery.
     inherited: BTreeSet<Option<u32>>,
     /// The number of the newest catalog backup, recorded before that backup is stored.
     pub(crate) copy: u64,
@@ -33,8 +34,8 @@ impl Record for ArchiveHistory {
 impl ArchiveHistory {
     pub(crate) const ID: &'static str = "current";
 
-    /// The initial history (timeline), for a catalog without a history record. Its id derives from the root certificate, so that an
-    /// older release's data folder finds the copies that were written after it.
+    /// The catalog's initial history (timeline), used until one is recorded. Its id derives from the root certificate, so that a
+    /// data folder of an older release finds the catalog backups written after it.
     pub(crate) fn first(root_pem: &str) -> ArchiveHistory {
         let digest = Sha256::digest(root_pem);
         let id = u32::from_be_bytes(*digest.first_chunk().expect("SHA-256 has 32 bytes"));

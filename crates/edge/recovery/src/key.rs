@@ -29,7 +29,7 @@ pub(crate) struct ArchiveEncryption {
     pub(crate) key: Key,
     /// The region's CA and first access key (an [`Office`]), encrypted and hex-encoded.
     office: String,
-    /// The keys before this one. Objects may still be encrypted with them.
+    /// The region's previous archive keys. Objects may still be encrypted with them.
     #[serde(default)]
     former: Vec<Key>,
 }

@@ -42,7 +42,7 @@ const HARMLESS: [&str; 7] = [
     "up.lock",
 ];
 
-/// The choices of a restore.
+/// The options of a region's restore from the archive.
 pub struct RestoreOptions {
     /// The archive's key.
     pub key: Key,
@@ -50,7 +50,7 @@ pub struct RestoreOptions {
     pub root_keys: RootKeys,
     /// The ids of the catalog histories (timelines) to restore. If empty, each region's latest.
     pub histories: Vec<String>,
-    /// The nodes as `NODE=IP:PORT`; the former ones on this machine if empty.
+    /// The new nodes, each as `NODE=IP:PORT`. If empty, the region's former nodes are recreated on this machine.
     pub nodes: Vec<String>,
     /// Instead of `nodes`: hosts that run `quorate host`, this one first.
     pub hosts: Vec<IpAddr>,
@@ -239,8 +239,8 @@ impl Plan {
             .map(|node| (node.id.clone(), node.address))
             .collect();
         catalog.put(DIRECTORY_ID, &directory);
-        // Delete only the records of nodes that are gone. The others keep a backup of this catalog restorable until their nodes
-        // rewrite them.
+        // Delete only the catalog records of nodes that are gone. The others must stay until their nodes rewrite them, so that a
+        // backup of this catalog remains restorable.
         for gone in former.iter().filter(|node| map.node(node).is_none()) {
             catalog.discard::<NodeRecord>(gone.as_str());
         }

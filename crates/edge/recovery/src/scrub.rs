@@ -11,7 +11,8 @@ use quorate_control::{CatalogError, Draft, Lease, Replica};
 use crate::objects::names;
 use crate::services::{Listed, listed};
 
-/// Scrub rounds needed to read every object once. Each reads only a share, because reading a bucket costs money.
+/// The number of scrub passes needed to read every archive object once. Each reads only a share, because reading a bucket costs
+/// money.
 const ROUNDS_FOR_ALL: u64 = 30;
 /// Maximum delay before the first scrub, so that even a node that restarts daily runs one.
 const FIRST_ROUND_AFTER: Duration = Duration::from_secs(3_600);
@@ -48,9 +49,9 @@ pub async fn scrub_archive(archive: Archive, voter: Arc<Replica>, lease: Lease, 
 struct Scrub {
     archive: Archive,
     round: u64,
-    /// Objects found damaged, which every round checks again.
+    /// The archive objects found damaged, which every scrub pass checks again.
     damaged: BTreeSet<ObjectName>,
-    /// Objects that this round has read: snapshots share them.
+    /// The archive objects that this scrub pass has already read. Snapshots share objects, and each is read only once.
     whole: BTreeSet<ObjectName>,
 }
 

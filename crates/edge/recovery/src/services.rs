@@ -53,7 +53,7 @@ pub struct Listed {
 /// One resource's expected recovery outcome, with its kind.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Outlook {
-    /// As in `instance`.
+    /// The resource's kind, as in `instance`.
     pub kind: String,
     /// The expected outcome of the recovery.
     #[serde(flatten)]

@@ -34,7 +34,7 @@ pub struct Survival {
     zone: ZoneName,
     survivors: Vec<Voter>,
     directory: Directory,
-    /// The surviving catalog voter and its catalog's content. None on a host without the zone's voter.
+    /// The surviving zone's catalog voter, and its copy of the catalog. None if this host does not hold that voter.
     catalog: Option<(Voter, Draft)>,
     /// The lost nodes, which are fenced permanently.
     pub lost: BTreeSet<NodeId>,

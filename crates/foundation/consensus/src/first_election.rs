@@ -149,7 +149,8 @@ mod tests {
 
     use super::*;
 
-    /// The seconds until a candidate at index 5 counts the second voter's vote, by the third voter's last index.
+    /// Measures how many seconds a restarted candidate, whose log ends at index 5, holds back the second voter's vote. `third` is
+    /// the third voter's last log index; none if it does not answer.
     async fn delay_s(election: &FirstElection, third: Option<u64>) -> u64 {
         let at = |index| Some(LogId::new(LeaderId::new(1, 1), index));
         let answer = |index: Option<u64>| async move {

@@ -49,8 +49,8 @@ pub struct GroupConfig {
 }
 
 impl Default for GroupConfig {
-    /// Openraft asks for votes after a silence of `election_ms_max` and, on top, a random time between the two bounds:
-    /// 0.9 to 1.2 s here.
+    /// The default timing. openraft starts an election after `election_ms_max` of silence plus a random time between the two
+    /// bounds: 0.9 to 1.2 s here.
     fn default() -> GroupConfig {
         GroupConfig {
             heartbeat_ms: 150,
@@ -255,7 +255,7 @@ impl Group {
         }
     }
 
-    /// Whether this voter asks for votes when it hears no leader. One that cannot win only raises its term, which deposes the leader.
+    /// Enables or disables this voter's own elections. A voter that cannot win only raises its term, which deposes the leader.
     pub fn allow_elections(&self, is_allowed: bool) {
         self.raft.runtime_config().elect(is_allowed);
     }

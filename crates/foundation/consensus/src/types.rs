@@ -1,4 +1,4 @@
-//! openraft's types, filled in.
+//! openraft's type configuration for a single Raft group.
 
 use std::fmt;
 use std::io::Cursor;

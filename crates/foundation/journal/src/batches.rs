@@ -17,7 +17,7 @@ const END: u8 = 3;
 const CLEAR: u8 = 4;
 const TRAILER: [u8; 4] = [b'F', b'J', b'L', 3];
 
-/// Bytes of a journal item's header, between its tag byte and its key.
+/// Bytes of the header of an item in fjall's journal, between its tag byte and its key.
 const ITEM_HEADER_BYTES: usize = 20;
 /// Bytes of a batch before its first item.
 const START_BYTES: usize = 13;
@@ -117,7 +117,8 @@ fn read_item(journal: &mut impl Read, item: &mut Vec<u8>) -> io::Result<bool> {
     }
 }
 
-/// Appends so many bytes; false when the journal ends before. Takes no more memory than the journal has.
+/// Reads `bytes` more bytes of a journal item; false if the journal ends first. A corrupt length cannot allocate more than the
+/// journal has.
 fn extend(journal: &mut impl Read, item: &mut Vec<u8>, bytes: u64) -> io::Result<bool> {
     Ok(journal.by_ref().take(bytes).read_to_end(item)? as u64 == bytes)
 }

@@ -4,9 +4,9 @@
 //! "QEXTENT1" [sequence number 8] [newest journal 8] [its length 8] [keyspaces 8]
 //! [oldest needed journal 8] [its witness's keyspace 8] [that one's version 8] [xxh3 of all before 8]
 //! ```
-//! fjall takes a journal that is gone or short, and a keyspace without its file `current`, for what a crash left. It then opens
-//! without their rows. Like `synced`, this file is written after each sync and may be behind. It counts only if both have the same
-//! sequence number, because an older release does not keep it.
+//! fjall mistakes a missing or truncated journal, and a keyspace without its file `current`, for the leftovers of a crash. It then
+//! opens without their rows. Like `synced`, this file is written after each sync and may be behind. It counts only if both have the
+//! same sequence number, because an older release does not keep it.
 
 use std::fs::File;
 use std::io;
@@ -27,7 +27,8 @@ pub(crate) struct Extent {
     pub(crate) journal: u64,
     pub(crate) journal_bytes: u64,
     pub(crate) keyspaces: u64,
-    /// The oldest rotated journal file that crash recovery still needs. On disk, the active journal's number stands for `None`.
+    /// The oldest rotated journal file that crash recovery still needs, because it has unflushed rows. None if only the active
+    /// journal is needed, which is stored as that journal's number.
     pub(crate) needed: Option<Needed>,
 }
 

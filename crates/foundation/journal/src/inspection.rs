@@ -112,7 +112,7 @@ pub(crate) fn check_journals(folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Checks one journal that follows the batch `last`, and returns its own last batch.
+/// Checks one journal file, and returns its last batch's sequence number. `last` is that of the preceding journal.
 fn inspect_journal(
     path: &Path,
     is_newest: bool,
@@ -144,7 +144,7 @@ struct JournalEnd {
     torn_bytes: usize,
 }
 
-/// Reads one journal that follows the batch `last`. Damage is an error.
+/// Reads one journal file, whose batches must follow the sequence number `last`. Corruption is an error.
 fn read_journal(
     path: &Path,
     may_be_torn: bool,

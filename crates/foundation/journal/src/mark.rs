@@ -1,4 +1,4 @@
-//! The file `synced` beside the journals: up to which batch they were synced.
+//! The file `synced` beside the journals, which records the batch up to which they are fsynced.
 //!
 //! ```text
 //! "QSYN" [version 4] [sequence number 8] [xxh3 of all before 8]

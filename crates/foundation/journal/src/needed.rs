@@ -1,4 +1,5 @@
-//! Which older journal the database still needs. fjall removes a journal once its rows are in tables, and notes that nowhere.
+//! Tracks the oldest rotated journal that crash recovery needs. fjall deletes a journal once its rows are flushed, without a
+//! record.
 //!
 //! To find out, this module tracks one unflushed row (a witness). That row is in that journal or an earlier one, and in no table
 //! of its keyspace. While the keyspace's list of tables stays the same, fjall cannot have removed the journal.
@@ -38,7 +39,7 @@ pub(crate) struct Witnesses {
 }
 
 impl Witnesses {
-    /// Finds each keyspace's newest unflushed row. Each lies at the latest in the journal that is the newest after this call.
+    /// Finds each keyspace's newest unflushed row. Each is in the journal that is active after this call, or in an earlier one.
     pub(crate) fn find(&mut self, db: &fjall::Database) -> fjall::Result<Vec<Witness>> {
         if self.keyspaces.len() != db.keyspace_count() {
             let names = db.list_keyspace_names().into_iter();

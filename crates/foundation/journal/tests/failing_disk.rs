@@ -1,4 +1,4 @@
-//! A disk that loses writes, once: a file system in a file that has no space to grow for a while. As root, with loop devices.
+//! Tests against a disk that loses writes once: a loop device whose backing file cannot grow for a while. They need root.
 
 #![allow(clippy::unwrap_used)]
 
@@ -36,7 +36,7 @@ impl Disk {
         let made = run("mount", &["-t", "tmpfs", "-o", "size=40m", "tmpfs", below])
             && std::fs::create_dir(disk.folder()).is_ok()
             && run("truncate", &["-s", "2G", image.to_str()?])
-            // Without a journal: only the data may be lost.
+            // Create the file system without a journal, so that only file data can be lost.
             && run("mkfs.ext4", &["-q", "-O", "^has_journal", "-E", "lazy_itable_init=1", image.to_str()?])
             && run("mount", &["-o", "loop", image.to_str()?, disk.folder().to_str()?]);
         made.then_some(disk)
@@ -50,7 +50,7 @@ impl Disk {
         self.below.path().join("disk")
     }
 
-    /// Uses up the space that the disk would need for the next writes.
+    /// Makes the loop device's writes fail, by filling the space that its backing file would need.
     fn fail(&self) {
         let filler = std::fs::File::create(self.below.path().join("filler")).unwrap();
         let block = vec![1; 4096];

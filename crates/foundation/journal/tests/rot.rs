@@ -29,7 +29,7 @@ fn rows(db: &Database) -> fjall::Result<Rows> {
         .collect()
 }
 
-/// Rows that were ingested, rows that were flushed, and newer values in the journal.
+/// Fills a database with ingested rows, flushed rows, and newer values that are only in the journal.
 fn write(folder: &Path) -> Rows {
     let db = open(folder).unwrap();
     let keyspace = db.keyspace("rows", KeyspaceCreateOptions::default).unwrap();

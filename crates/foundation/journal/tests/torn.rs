@@ -11,7 +11,7 @@ use quorate_journal::Database;
 
 const VALUE_BYTES: usize = 3_000;
 
-/// A value that the journal stores as it is, and that can be found there.
+/// A value that the journal stores uncompressed, so that a test can find its bytes there.
 fn value(number: u8) -> Vec<u8> {
     vec![b'a' + number; VALUE_BYTES]
 }

@@ -31,7 +31,7 @@ pub struct ApiCertificate {
     pub key_pem: String,
 }
 
-/// Whether a node signs for this host name or address. A name may begin with `*.`.
+/// Whether a node may issue an API certificate for this host name or address. A name may begin with `*.`.
 #[must_use]
 pub fn is_signable(name: &str) -> bool {
     let is_host = DnsName::try_from(name.strip_prefix("*.").unwrap_or(name)).is_ok();

@@ -51,7 +51,7 @@ impl CertificateAuthority {
         &self.certificate_pem
     }
 
-    /// Makes an authority below this one that signs end certificates only.
+    /// Creates an intermediate CA that may sign only leaf certificates.
     pub(crate) fn intermediate(&self, name: &str) -> Result<CertificateAuthority, CaError> {
         let key = KeyPair::generate()?;
         let certificate = authority_params(name, 0).signed_by(&key, &self.issuer()?)?;
@@ -61,7 +61,7 @@ impl CertificateAuthority {
         })
     }
 
-    /// Makes an end certificate; returns its PEM and its key's.
+    /// Issues a leaf certificate, and returns it and its private key as PEM.
     pub(crate) fn issue(
         &self,
         common_name: &str,

@@ -50,7 +50,7 @@ impl Directory {
         self.processes.get(process).copied().unwrap_or_default()
     }
 
-    /// Refuses all tokens that a process has had. Its next generation is `gap` above its last.
+    /// Revokes all join tokens issued to a process so far. Its next token's generation is `gap` above the last.
     pub fn refuse(&mut self, process: &PeerRole, gap: u32) {
         let generations = self
             .processes

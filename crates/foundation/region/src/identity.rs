@@ -57,7 +57,7 @@ impl PeerRole {
     }
 }
 
-/// Proof of being one process of a region.
+/// A process's identity in a region: its role, certificate and private key.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Identity {
     /// The process's role.
@@ -71,7 +71,7 @@ pub struct Identity {
     /// The generation of the process's join token, used to revoke older ones.
     #[serde(default)]
     pub generation: u32,
-    /// In a token for a whole host: the rest of that host's setup.
+    /// For a join token that sets up a whole host: its gateway's identity and its configuration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<Box<HostSetup>>,
 }
@@ -133,7 +133,7 @@ impl Identity {
         Identity::issue(ca, map, PeerRole::Gateway(name.to_owned()), 0)
     }
 
-    /// Makes an identity of a process, of one generation.
+    /// Issues an identity for a process, with this generation of its join token.
     ///
     /// # Errors
     /// When a certificate cannot be made.

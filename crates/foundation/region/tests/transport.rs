@@ -109,7 +109,7 @@ async fn a_process_without_the_regions_certificate_gets_nothing() {
             .is_err()
     );
 
-    // The right CA, another region: the certificate's name gives it away.
+    // A certificate from the right CA but of another region is recognized by its name.
     let elsewhere = RegionMap {
         region: "eu-west-1".parse().unwrap(),
         ..map.clone()

@@ -33,12 +33,12 @@ const NOTICED_WITHIN: Duration = Duration::from_secs(10);
 /// Maximum failures that are reported with their messages.
 const FAILURES_TOLD: usize = 10;
 
-/// A resource that a client asks something of, over and over.
+/// A resource, such as a table or a DB instance, to which a drill's client sends requests in a loop.
 pub trait CalmResource: Send + Sync {
     /// The resource's kind, as in `instance`.
     fn name(&self) -> &str;
 
-    /// One request, bounded in time. A connection that it needs is kept, and made again after a failure.
+    /// Sends one request, with a timeout. Any connection is reused, and reopened after a failure.
     fn ask(&self) -> Boxed<'_, anyhow::Result<()>>;
 }
 
@@ -75,7 +75,7 @@ pub struct CalmVerdict {
     pub failures: Vec<(u64, String)>,
     /// The longest delay of one of this process's timers, which shows how busy the machine was.
     pub timers_late_ms: u64,
-    /// From the pause of a zone until another one led; none when that took too long.
+    /// The failover time after the leader's zone was paused; none if it exceeded the deadline.
     pub noticed_ms: Option<u64>,
 }
 
@@ -183,7 +183,7 @@ pub async fn run_calm(
     Ok(verdict)
 }
 
-/// Pauses the zone of a leader: how long it takes until another one leads.
+/// Pauses a leader's zone, and returns the failover time in milliseconds; none if it exceeds the deadline.
 async fn notice(region: &dyn CalmRegion, faults: &dyn FaultTarget) -> anyhow::Result<Option<u64>> {
     let (name, zone) = region.led().await?;
     let before = region.state().await?.remove(&name);

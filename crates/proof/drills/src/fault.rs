@@ -80,8 +80,8 @@ pub trait FaultTarget: Send + Sync {
         instance: &'a str,
     ) -> Boxed<'a, anyhow::Result<()>>;
 
-    /// Takes the fault back: starts what was killed, lets go on what was stopped. Not called for
-    /// [`Fault::KillEngine`], which the region heals itself.
+    /// Heals the fault: restarts killed processes, and resumes stopped ones. Not called for [`Fault::KillEngine`], which the region
+    /// heals itself.
     fn heal<'a>(
         &'a self,
         fault: Fault,

@@ -16,7 +16,7 @@ use crate::verdict::{EXIT_BROKEN, EXIT_KEPT};
 
 /// The number of keys. It is prime, so that each client's stride visits all keys in a different order.
 const KEYS: u64 = 101;
-/// Every so many writes one is a delete.
+/// One in this many of the drill's writes is a delete.
 const DELETE_EVERY: u64 = 5;
 /// The clock skew that the checker allows. All regions share this machine's clock, but timestamps have millisecond resolution.
 const SKEW_US: u64 = 2_000;

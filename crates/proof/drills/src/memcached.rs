@@ -15,7 +15,7 @@ use crate::workload::{Ledger, Readable, Reader, Session, WriteEnd};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The keys of one run on one node.
+/// The store of one drill run's test writes, as keys on one Memcached node.
 #[derive(Debug, Clone)]
 pub struct MemcachedLedger {
     node: SocketAddr,

@@ -32,11 +32,11 @@ const READ_WITHIN: Duration = Duration::from_secs(120);
 pub struct MultiAzDrill {
     /// The fault.
     pub fault: Fault,
-    /// The clients.
+    /// The configuration of the clients that write during the drill.
     pub workload: WorkloadConfig,
-    /// How long clients write undisturbed before the fault, and again at the end.
+    /// How long clients write without a fault, both before it is injected and at the drill's end.
     pub undisturbed: Duration,
-    /// How long the zone stays away after writes came back.
+    /// How long the fault lasts after writes have resumed.
     pub away: Duration,
     /// Longest time until the instance is available with a standby in sync, at the start and after the fault.
     pub steady_within: Duration,

@@ -23,7 +23,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(120);
 const CREATE: &str = "CREATE TABLE IF NOT EXISTS quorate_ledger (run BIGINT NOT NULL, id BIGINT NOT NULL, \
      written_at TIMESTAMP(3) NOT NULL DEFAULT CURRENT_TIMESTAMP(3))";
 
-/// The rows of one run in the table `quorate_ledger`.
+/// One drill run's test writes, as rows of the MySQL table `quorate_ledger`.
 #[derive(Debug, Clone)]
 pub struct MysqlLedger {
     target: DatabaseTarget,
@@ -31,7 +31,7 @@ pub struct MysqlLedger {
 }
 
 impl MysqlLedger {
-    /// A handle on this run's rows in another database, such as a replica.
+    /// A handle on the same test writes in another database, such as a replica.
     pub(crate) fn at(&self, target: DatabaseTarget) -> MysqlLedger {
         MysqlLedger {
             target,

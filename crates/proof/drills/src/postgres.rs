@@ -76,17 +76,17 @@ impl DatabaseTarget {
     }
 }
 
-/// The rows of one run in the table `quorate_ledger`.
+/// One drill run's test writes, as rows of the PostgreSQL table `quorate_ledger`.
 #[derive(Debug, Clone)]
 pub struct PostgresLedger {
     target: DatabaseTarget,
-    /// Where rows are read.
+    /// The database from which the test writes are read.
     reads: DatabaseTarget,
     run: i64,
 }
 
 impl PostgresLedger {
-    /// A handle on this run's rows in another database, such as a replica.
+    /// A handle on the same test writes in another database, such as a replica.
     pub(crate) fn at(&self, target: DatabaseTarget) -> PostgresLedger {
         PostgresLedger {
             reads: target.clone(),

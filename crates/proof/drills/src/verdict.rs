@@ -13,11 +13,11 @@ use serde::{Deserialize, Serialize};
 use crate::fault::Fault;
 use crate::multi_az::MultiAzDrill;
 
-/// The promise was kept.
+/// The exit status of a drill whose guarantee held.
 pub const EXIT_KEPT: u8 = 0;
-/// The promise was broken.
+/// The exit status of a drill that found a violated guarantee.
 pub const EXIT_BROKEN: u8 = 1;
-/// The drill did not come to a verdict.
+/// The exit status of a drill that could not be run to a verdict.
 pub const EXIT_NOT_RUN: u8 = 2;
 
 /// A callback that receives each line of a drill's timeline as it happens, with its time in milliseconds.
@@ -26,11 +26,11 @@ pub(crate) type Tell = dyn Fn(u64, &str) + Send + Sync;
 /// The times of a drill's phases, counted from when the workload began.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct FaultTimes {
-    /// The fault began to be injected: times are measured from here.
+    /// When the fault's injection began. Recovery times are measured from here.
     pub(crate) begun_us: u64,
     /// When the fault was fully in effect. Only writes begun after this prove recovery.
     pub(crate) injected_us: u64,
-    /// The clients were told to stop.
+    /// When the clients were told to stop.
     pub(crate) end_us: u64,
 }
 

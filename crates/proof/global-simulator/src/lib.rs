@@ -1,7 +1,7 @@
 //! The regions of a global table in simulated time, by seed.
 //!
-//! Real stores run the real protocol. Raft and the catalog are stood in for: a partition's log is one store that applies late, out
-//! of order or not at all. Must not know what the protocol decides.
+//! Real stores run the real protocol. Raft and the catalog are mocked: a partition is one store that applies commands late, out of
+//! order or not at all. Must not know what the protocol decides.
 
 mod client;
 mod faults;

@@ -27,7 +27,7 @@ pub struct Report {
     pub convergence: ConvergenceVerdict,
     /// Whether the operation history of a strongly consistent table is linearizable.
     pub order: LinearizabilityVerdict,
-    /// Writes of strong mode that a region's stream lacks, repeats or has out of order.
+    /// The writes to a strongly consistent table that some region's stream lacks, repeats or reorders.
     pub streams: Vec<String>,
     /// Work or garbage that was still left at the end.
     pub unfinished: Vec<String>,
@@ -99,7 +99,7 @@ fn verify(world: &World, home: &Arc<Replica>) -> Report {
     let mut regions = Vec::new();
     let mut streams = Vec::new();
     for (id, replica) in &state.replicas {
-        // The last region of a table that was taken apart has the newest items, and waits for no others.
+        // Skip the stream check if only one replica remains: it has the newest items, and waits for no other region.
         if members.len() > 1 && members.contains(id) {
             streams.extend(streams::check(replica, &state.agreed));
         }

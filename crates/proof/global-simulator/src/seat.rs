@@ -1,4 +1,4 @@
-//! A partition's leader for one term.
+//! A simulated partition leader of a global table, for one term.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

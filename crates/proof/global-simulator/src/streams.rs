@@ -1,4 +1,4 @@
-//! In strong mode every region's stream has every change, once, in order.
+//! Checks that each region's stream of a strongly consistent global table has every change exactly once, in order.
 
 use std::collections::BTreeMap;
 

@@ -25,20 +25,20 @@ const LATE_MS: u64 = 8_000;
 pub enum Mode {
     /// An eventually consistent table, with two or three regions that join and leave.
     Eventual,
-    /// Three regions that agree on each write.
+    /// A strongly consistent table, whose three regions agree on each write.
     Strong,
 }
 
-/// A mistake that is made on purpose: the checkers have to find it.
+/// A bug that the simulation injects on purpose, to show that the checkers find it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Flaw {
-    /// The last write to arrive wins, however old it is.
+    /// Injected bug: the last write to arrive wins, however old it is.
     OlderWriteWins,
-    /// Tombstones are purged before every region has them.
+    /// Injected bug: tombstones are purged before every region has them.
     MarkDroppedEarly,
-    /// A strong read asks no other region.
+    /// Injected bug: a strongly consistent read consults no other region.
     ReadAtHome,
-    /// A Paxos proposal is accepted without checking the version that it is based on.
+    /// Injected bug: a Paxos proposal is accepted without checking the version that it is based on.
     BaseIgnored,
     /// Some regions neither number nor relay writes, as before their upgrade.
     WritesUnnumbered,
@@ -55,7 +55,7 @@ pub(crate) struct State {
     /// Whether faults and clients have ended.
     pub(crate) is_calm: bool,
     pub(crate) writes: Vec<(MemberId, Write)>,
-    /// The writes that two regions agreed on, and that were acknowledged.
+    /// The acknowledged writes that a quorum of two regions agreed on, in strongly consistent mode.
     pub(crate) agreed: Vec<Write>,
     pub(crate) operations: Vec<Operation>,
     pub(crate) conflicts: usize,
@@ -65,7 +65,7 @@ pub(crate) struct State {
 pub(crate) struct World {
     pub(crate) store: Store,
     pub(crate) flaw: Option<Flaw>,
-    /// By how much clocks differ at most.
+    /// The maximum clock skew between the simulated regions.
     pub(crate) skew_ms: u64,
     began: Instant,
     chance: Mutex<ChaCha8Rng>,
@@ -98,7 +98,7 @@ impl World {
         self.state().replicas.get(&id).cloned()
     }
 
-    /// A number that was not given before.
+    /// Allocates a number that is unique within this simulation.
     pub(crate) fn number(&self) -> u64 {
         let mut state = self.state();
         state.numbers += 1;
@@ -136,7 +136,7 @@ impl World {
         !is_cut && !self.mishap(30) && !self.state().down.contains(&to)
     }
 
-    /// Has `work` done in another region: once, twice or not at all.
+    /// Simulates an RPC to another region, which runs `work` once, twice or not at all.
     pub(crate) async fn call<T: Send + 'static, F>(
         self: &Arc<Self>,
         from: MemberId,

@@ -48,7 +48,7 @@ impl Write {
 pub struct ConvergenceVerdict {
     /// Acknowledged writes.
     pub acknowledged: usize,
-    /// Acknowledged writes whose key was written in another region, too.
+    /// The number of acknowledged writes whose key was also written in another region.
     pub met: usize,
     /// For each key written in several regions, the region whose write won.
     pub winners: BTreeMap<String, String>,

@@ -1,4 +1,4 @@
-//! The promise of epochs: one primary each, and each sees all that was acknowledged before it.
+//! Checks epoch fencing: each epoch has one primary, which holds every write acknowledged in earlier epochs.
 //!
 //! Precisely, for a history of acknowledgements and of the states that primaries began with:
 //!
@@ -51,7 +51,7 @@ pub struct FencingHistory {
     pub beginnings: Vec<Beginning>,
 }
 
-/// How the promise was broken.
+/// A violation of epoch fencing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FencingBreach {
     /// Two nodes acknowledged in one epoch.

@@ -21,7 +21,7 @@ pub struct FreshnessVerdict {
     pub reads: u64,
     /// First reads that missed their write.
     pub stale: u64,
-    /// The lag that 99 of 100 writes stayed within, by nearest rank. A write that was found at once has none.
+    /// The 99th percentile of the writes' visibility lag, by nearest rank. A write that the first read found has no lag.
     pub lag_p99_us: u64,
     /// The longest lag.
     pub lag_max_us: u64,

@@ -7,9 +7,9 @@ use crate::ledger::{History, Outcome};
 /// A stretch of time without an acknowledged write. Its times count from the start of the workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
-    /// The acknowledgement before, or the range's start.
+    /// The gap's start: the preceding acknowledgement, or the start of the examined time range.
     pub from_us: u64,
-    /// The acknowledgement after, or the range's end.
+    /// The gap's end: the next acknowledgement, or the end of the examined time range.
     pub to_us: u64,
 }
 
@@ -40,7 +40,7 @@ pub fn longest_gap(history: &History, from_us: u64, to_us: u64) -> Gap {
         .expect("a start and an end are one pair at least")
 }
 
-/// The first acknowledgement of a write that was begun at or after `at_us`: its end.
+/// The time of the first acknowledgement of a write that began at or after `at_us`.
 #[must_use]
 pub fn first_acknowledged_after(history: &History, at_us: u64) -> Option<u64> {
     history

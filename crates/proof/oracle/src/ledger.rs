@@ -25,7 +25,7 @@ pub enum Outcome {
     Unknown,
 }
 
-/// One attempt, with times on one monotonic clock.
+/// One attempted write of a test client, with its outcome and its times on one monotonic clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
     /// Which write.
@@ -38,7 +38,7 @@ pub struct Attempt {
     pub outcome: Outcome,
 }
 
-/// All attempts of all clients, in any order.
+/// All write attempts of all test clients, in any order.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
     /// The attempts.
@@ -50,19 +50,19 @@ pub struct History {
 pub struct LedgerVerdict {
     /// Writes that were acknowledged.
     pub acknowledged: u64,
-    /// Acknowledged and absent. Breaks the promise.
+    /// The number of acknowledged writes that are missing. Any is a violation.
     pub lost: u64,
-    /// Present more than once. Breaks the promise.
+    /// The number of writes that are present more than once. Any is a violation.
     pub repeated: u64,
-    /// Rows that nobody attempted to write. Breaks the promise.
+    /// The number of rows that no client attempted to write. Any is a violation.
     pub unexplained: u64,
-    /// Failed for sure, and present all the same. Breaks the promise: the client was told otherwise.
+    /// The number of writes that are present although the client was told that they failed. Any is a violation.
     pub failed_but_present: u64,
-    /// Failed for sure.
+    /// The number of writes that definitely failed.
     pub failed: u64,
-    /// Of unknown outcome, and present.
+    /// The number of writes of unknown outcome that are present.
     pub unknown_present: u64,
-    /// Of unknown outcome, and absent.
+    /// The number of writes of unknown outcome that are absent.
     pub unknown_absent: u64,
     /// The first writes that break the promise, at most twenty.
     pub offenders: Vec<WriteId>,

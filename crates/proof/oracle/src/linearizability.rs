@@ -1,15 +1,14 @@
 //! Checks linearizability for each key: some total order of its operations must respect real time and explain every response.
 //!
 //! The search is Wing and Gong's ("Testing and Verifying Concurrent Objects", 1993) with Lowe's memoization, for each key by
-//! itself. Every value is written by one operation at most, which makes unknown outcomes easy: a write that nobody answered for
-//! took effect before the first one who saw its value was answered; one that nobody saw can as well never have happened, because
-//! only another write can have followed it.
+//! itself. Each value is written at most once, which simplifies unknown outcomes. An unanswered write took effect before the first
+//! response that shows its value. If none shows it, the write can be ignored: only another write can have followed it.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
 
-/// Maximum steps of the linearizability search for one key. A history of a healthy register takes about one step an operation.
+/// Maximum steps of the linearizability search for one key. A linearizable history takes about one step per operation.
 const STEPS_MAX: usize = 20_000_000;
 
 /// A client's requested operation.
@@ -48,7 +47,7 @@ pub enum Answer {
     Found(Option<u64>),
     /// It was surely not done.
     Failed,
-    /// Nobody knows: it may have been done, or be done at any later time.
+    /// The outcome is unknown: the operation may have taken effect, or may still do so at any later time.
     Unknown,
 }
 

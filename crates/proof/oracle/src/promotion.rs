@@ -1,4 +1,4 @@
-//! The promise of promotions: only a member that may lead is made to.
+//! Checks promotions: a standby may become the primary only if it is promotable.
 //!
 //! A member is promotable while it holds every write acknowledged so far. The catalog's word for this, "in sync", must not be
 //! given for a member that is not.
@@ -26,7 +26,7 @@ pub struct Promotion {
     pub holds: BTreeSet<WriteId>,
 }
 
-/// Why a promotion should not have been.
+/// The reason why a standby's promotion was unsafe.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PromotionBreach {
     /// The catalog did not call the member in sync.

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 /// Bits of the number within a client's own sequence.
 const NUMBER_BITS: u32 = 40;
 
-/// Names one attempted write, once and for all: who attempted it, and its number with that client. Fits a
-/// `bigint` of SQL: the client's number is below 2^23.
+/// The unique id of one attempted write: the client's number, and the write's number within that client. It fits an SQL `bigint`,
+/// as the client's number is below 2^23.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]

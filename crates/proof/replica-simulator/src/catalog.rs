@@ -117,9 +117,9 @@ impl Catalog {
         self.partitions.insert(right, born);
     }
 
-    /// The nodes that may take a voter's place. Excludes a node that holds another part of the partition's original hash range,
-    /// which would overlap. Also excludes one that was removed, since its vote and its log are gone: a voter that has not heard
-    /// of the change still counts it, and the two could elect a leader that lacks what was committed since.
+    /// The nodes that may replace one of a partition's Raft voters. Excludes a node that holds another part of the partition's
+    /// original hash range, which would overlap. Also excludes one that was removed, since its vote and its log are gone: a voter
+    /// that has not heard of the change still counts it, and the two could elect a leader that lacks what was committed since.
     pub(crate) fn spare(&self, number: u64, nodes: usize) -> Vec<usize> {
         let Some(own) = self.partitions.get(&number) else {
             return Vec::new();

@@ -23,7 +23,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_millis(3_500);
 /// How long a client retries an operation that definitely had no effect.
 const TRY_FOR_US: u64 = 3_000_000;
 
-/// The outcome of one counted write.
+/// The outcome of a simulated client's counter increment or write-once insert.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fate {
     Done,
@@ -35,13 +35,13 @@ pub(crate) enum Fate {
 #[derive(Default)]
 pub(crate) struct ClientHistory {
     pub(crate) operations: Vec<Operation>,
-    /// Items that are written once.
+    /// The outcome of each write-once item's insert, by key.
     pub(crate) uniques: BTreeMap<String, Fate>,
     /// For each counter, its acknowledged increments and those of unknown outcome.
     pub(crate) added: BTreeMap<String, (u64, u64)>,
     /// The counters' final values.
     pub(crate) shown: BTreeMap<String, u64>,
-    /// Whether an item of those that are written once was there at the end.
+    /// For each write-once item, whether it was present at the end of the simulation.
     pub(crate) found: BTreeMap<String, bool>,
     pub(crate) acknowledged: u64,
     last_seen: BTreeMap<String, Option<u64>>,

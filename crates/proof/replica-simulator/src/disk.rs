@@ -38,7 +38,7 @@ fn put(table: &mut Table, changes: Vec<Change>) {
 }
 
 impl SimulatedDisk {
-    /// A disk; one that `lies` says that a sync is done and does nothing.
+    /// Creates a simulated disk. `lies` injects a bug: fsync reports success and persists nothing.
     pub(crate) fn new(seed: u64, lies: bool) -> SimulatedDisk {
         SimulatedDisk {
             state: Mutex::new(State {
@@ -80,7 +80,7 @@ impl SimulatedDisk {
         self.state().slow = slow;
     }
 
-    /// Has the next sync fail.
+    /// Injects a fault: makes the next fsync fail.
     pub(crate) fn fail(&self) {
         self.state().fails = true;
     }

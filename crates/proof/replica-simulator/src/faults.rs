@@ -106,8 +106,8 @@ impl World {
         observed.leaderships.last().map(|(_, _, node)| *node)
     }
 
-    /// Until the power is cut, `node` syncs slowly and reaches one follower only, which then returns last. The others must have all
-    /// that was acknowledged.
+    /// Schedules a power cut. Until then, `node` syncs slowly and reaches only one follower, which restarts last. The other nodes
+    /// must still have all acknowledged writes.
     fn plan_power_cut(&mut self, node: usize, now_us: u64) {
         let at_us = now_us + self.rng.random_range(100_000..600_000);
         let follower = (node + 1) % self.nodes.len();

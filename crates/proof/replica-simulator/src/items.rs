@@ -31,7 +31,7 @@ struct Image {
     chains: BTreeMap<u64, Chain>,
 }
 
-/// Copies what a sparse file holds at its beginning; the database's journal is allocated far beyond.
+/// Copies only the data at the start of a sparse file, because the database's journal is preallocated far beyond it.
 fn copy_file(from: &Path, to: &Path) -> io::Result<()> {
     let from = File::open(from)?;
     let length = from.metadata()?.len();

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_oracle::linearizability::Operation;
 
-/// A broken promise.
+/// An invariant violation that the simulation found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Breach {
     /// Two replicas of a partition hold a lease at the same time.
@@ -23,13 +23,13 @@ pub enum Breach {
         /// The command's position in the partition's sequence of applied commands.
         at: u64,
     },
-    /// No order explains what the clients of a key were told.
+    /// A key's operation history is not linearizable. Holds the operation at which the checker got stuck.
     NotLinearizable(Box<Operation>),
-    /// The checker could not decide about a key.
+    /// The linearizability checker could not reach a verdict on this key.
     Undecided(String),
     /// An acknowledged item is not there.
     Lost(String),
-    /// An item that was surely not written is there.
+    /// An item is present although its write definitely failed.
     Undead(String),
     /// An item is in two partitions, or in one whose range does not hold it.
     Misplaced(String),
@@ -39,10 +39,10 @@ pub enum Breach {
         key: String,
         /// The counter's final value.
         shown: u64,
-        /// The least and the most that it may show.
+        /// The lowest and highest final value that the counter's increments allow.
         within: (u64, u64),
     },
-    /// Replicas of a partition are not equal when all is quiet.
+    /// A partition's replicas differ after the simulation has settled.
     Unequal {
         /// The partition.
         partition: u64,
@@ -51,7 +51,7 @@ pub enum Breach {
     },
     /// The system makes no progress, although no fault is active.
     Stuck(String),
-    /// A replica does not start although nothing is broken there.
+    /// A replica fails to start, although no fault explains it.
     NotStarted(String),
 }
 

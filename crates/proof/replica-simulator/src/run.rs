@@ -1,4 +1,4 @@
-//! A whole run: faults for a while, then a fault-free period, then the checks.
+//! Simulates one seed: a period with faults, then a fault-free period, then the checks.
 
 use std::io;
 
@@ -7,12 +7,12 @@ use crate::randomness;
 use crate::rules::Rules;
 use crate::world::World;
 
-/// How long things break, in the world's time.
+/// How long faults are injected, in simulated time.
 const FAULTS_US: u64 = 16_000_000;
 /// How long the system may take to settle after the faults end.
 const RECOVERY_US: u64 = 60_000_000;
 
-/// The result of a run.
+/// The result of simulating one seed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ran {
     /// Broken promises; none when all were kept.
@@ -21,9 +21,9 @@ pub struct Ran {
     pub hash: u64,
     /// Writes that were acknowledged.
     pub acknowledged: u64,
-    /// Operations on registers, with the reads.
+    /// The number of client operations, including reads, in the history that is checked for linearizability.
     pub operations: u64,
-    /// Leaderships of all partitions.
+    /// The number of distinct leaderships seen, over all partitions.
     pub leaderships: u64,
     /// Snapshots that were loaded.
     pub snapshots: u64,
@@ -31,7 +31,7 @@ pub struct Ran {
     pub partitions: u64,
     /// The number of network messages in the run.
     pub messages: u64,
-    /// From the end of the faults until all was quiet.
+    /// The time from the end of the faults until the simulated replicas had converged.
     pub recovered_ms: u64,
     /// The run's event log.
     pub story: Vec<String>,

@@ -23,7 +23,7 @@ use crate::stage::{Stage, node_id, voter};
 
 /// Interval for polling the catalog.
 const POLL_EVERY: Duration = Duration::from_millis(120);
-/// Longest change of voters.
+/// The timeout for a Raft membership change.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// A request from a client or the controller.
@@ -132,7 +132,7 @@ impl Site {
         }
     }
 
-    /// Tells when the host has stopped by itself.
+    /// Reports to the simulation when this node's Raft host stops by itself.
     pub(crate) async fn watch(self: Arc<Self>) {
         let why = self.groups.stopped().await;
         let mut scene = self.stage.scene();
@@ -140,7 +140,7 @@ impl Site {
         scene.stopped.insert((self.node, self.life));
     }
 
-    /// Keeps a lease where this node leads, so that leases are there to be compared.
+    /// Keeps renewing the leases of the partitions that this node leads, so that the checker can detect overlapping leases.
     pub(crate) async fn hold_leases(self: Arc<Self>) {
         loop {
             tokio::time::sleep(Duration::from_millis(130)).await;
@@ -234,8 +234,8 @@ impl Site {
     async fn start_right_half(&self, done: SplitDone) {
         let left = done.left.0;
         let right = done.right.0;
-        // The voters at the time of the split, which all replicas have to begin with: no voters change between the decision and
-        // its publication.
+        // All replicas of the new partition must start with the voters as of the split. These do not change between the split's
+        // decision and its catalog record.
         let voters = {
             let catalog = self.catalog();
             let born = catalog.partitions.get(&right).map(|p| &p.first_voters);

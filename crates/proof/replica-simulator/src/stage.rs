@@ -73,7 +73,7 @@ impl Weather {
 pub(crate) struct Scene {
     pub(crate) now_us: u64,
     pub(crate) weather: Weather,
-    /// Links that carry nothing, from and to; how many faults each is cut by.
+    /// The cut network links, as (from, to), each with the number of active faults that cut it.
     pub(crate) cut: BTreeMap<(usize, usize), u32>,
     pub(crate) breaches: Vec<Breach>,
     pub(crate) story: Vec<String>,
@@ -147,7 +147,7 @@ impl Scene {
         self.rng.random_range(100..3_000) + more
     }
 
-    /// Puts a message on its way, if it gets through.
+    /// Queues a message for delivery, unless the simulated network drops it.
     pub(crate) fn send(&mut self, message: Message) {
         let (from, to, what) = match &message {
             Message::Question {
@@ -169,7 +169,7 @@ impl Scene {
             return self.refuse_some(message);
         }
         let due_us = self.now_us + self.delay_us();
-        // A client's request is not repeated by the network: it is one stream of HTTP.
+        // The network never duplicates a client's request, which in production is one HTTP stream.
         let repeats = matches!(&message, Message::Question { method, .. } if *method != ASK);
         let twice = self.weather.twice;
         if repeats && self.unlucky(twice) {
@@ -278,7 +278,7 @@ impl Stage {
         self.scene().note(line);
     }
 
-    /// Asks over the network; the answer may never come.
+    /// Sends an RPC over the simulated network. The response may never arrive.
     pub(crate) fn ask(
         &self,
         from: usize,

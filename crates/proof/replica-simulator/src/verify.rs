@@ -1,4 +1,4 @@
-//! Whether all promises were kept.
+//! The checks at the end of a simulation.
 
 use std::collections::BTreeMap;
 
@@ -117,7 +117,7 @@ impl World {
         breaches
     }
 
-    /// Each item is in one partition, and its range holds it.
+    /// Checks that each item is in exactly one partition, whose hash range includes it.
     fn verify_places(&self) -> Vec<Breach> {
         let mut breaches = Vec::new();
         let mut seen = BTreeMap::new();
@@ -155,7 +155,7 @@ impl World {
         breaches
     }
 
-    /// Replicas have the same bytes.
+    /// Checks that each partition's replicas have identical contents.
     fn verify_replicas(&self) -> Vec<Breach> {
         let mut breaches = Vec::new();
         for (number, placement) in self.placements() {

@@ -103,7 +103,7 @@ pub(crate) struct Node {
     pub(crate) life: Option<Life>,
     lives: u32,
     rate: u64,
-    /// Since when it is stopped like a process by a signal, and until when.
+    /// The start and end time of the node's current pause, which simulates SIGSTOP.
     pub(crate) paused: Option<(u64, u64)>,
     /// When a node that is down starts again.
     pub(crate) starts_us: u64,
@@ -274,7 +274,7 @@ impl World {
             .note(format!("{index}: is killed, {lost} writes lost"));
     }
 
-    /// One step of everything.
+    /// Advances the whole simulation by one time step.
     pub(crate) fn step(&mut self) -> io::Result<()> {
         let now_us = {
             let mut scene = self.stage.scene();

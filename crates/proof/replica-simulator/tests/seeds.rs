@@ -10,7 +10,7 @@ use quorate_replica_simulator::{Rules, run_seed};
 
 /// The number of seeds that a test run uses by default.
 const SEEDS_DEFAULT: u64 = 40;
-/// Within how many seeds a broken rule must be seen.
+/// The number of seeds within which the checkers must find an injected bug.
 const BROKEN_SEEDS_MAX: u64 = 60;
 
 fn number(name: &str) -> Option<u64> {

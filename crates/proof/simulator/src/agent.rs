@@ -88,7 +88,7 @@ impl World {
         }
     }
 
-    /// As `Member::drop_engine`.
+    /// Models `Member::drop_engine`: the agent forgets its database engine.
     pub(crate) fn forget_engine(&mut self, node: usize) {
         let agent = &mut self.nodes[node].agent;
         agent.engine = None;

@@ -46,7 +46,7 @@ impl World {
         self.region.leader = Some(node);
         self.region.term += 1;
         self.region.failing_since = None;
-        // A leader begins with a blank entry.
+        // A new Raft leader first appends a blank log entry.
         self.region.last_index += 1;
         self.region.store.advance(Revision(self.region.last_index));
         let at = self.instant(self.nodes[node].local(self.now));

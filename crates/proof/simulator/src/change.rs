@@ -17,7 +17,7 @@ const CHANGE_ATTEMPTS_MAX: u32 = 16;
 pub(crate) enum Change {
     State(MemberState),
     Address,
-    /// Writes the record as it is, so that every conditional write that was decided before fails.
+    /// Rewrites the catalog record unchanged, so that every pending compare-and-set on an older revision fails.
     Claim,
     /// Gives a standby a new incarnation, unless it is currently promotable.
     Anew,

@@ -116,7 +116,7 @@ impl World {
         Some(record)
     }
 
-    /// As `controller::second`.
+    /// Plans the second standby of a Multi-AZ DB cluster. Models `controller::second`.
     fn plan_second(&mut self, stored: &Stored<Database>, alive: [bool; NODES]) -> Option<Database> {
         if !self.rules.two_standbys {
             return None;

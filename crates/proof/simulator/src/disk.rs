@@ -73,8 +73,8 @@ impl Data {
         )
     }
 
-    /// Whether a follower with that copy can stream from this one: its timeline is one of ours, and it is not beyond
-    /// the point at which we left it.
+    /// Whether a follower with that data can stream from this copy: its timeline is in our history, and it is not past our fork
+    /// from it.
     pub(crate) fn can_feed(&self, follower: &Data) -> bool {
         self.end_of(follower.timeline())
             .is_some_and(|end| follower.log.len() <= end)

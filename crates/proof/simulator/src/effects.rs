@@ -28,9 +28,9 @@ pub(crate) enum Effect {
     /// Refreshes the agent's catalog view to the latest committed state.
     Newest,
     Change(Change),
-    /// Goes on only while the latest catalog state says that this node leads at the epoch.
+    /// Continues only if the latest catalog state says that this node is the primary at this epoch.
     CheckPrimary(u64),
-    /// Removes the copy if the latest catalog state says that nobody wants it.
+    /// Removes this node's database copy, if the latest catalog state no longer needs it.
     Leave,
     StopEngine,
     RemoveData,
@@ -363,7 +363,7 @@ impl World {
         Ended::Next(self.pick(5, 100))
     }
 
-    /// Sets the engine's synchronous standby. The change takes effect asynchronously, with a configuration reload.
+    /// Sets the simulated engine's synchronous standby. The change takes effect asynchronously, with a configuration reload.
     fn name(&mut self, node: usize, names: Option<SyncName>) {
         let delay = self.pick(1, 60);
         if let Some(engine) = self.nodes[node].engine.as_mut() {

@@ -36,7 +36,7 @@ pub(crate) struct Peer {
 /// A running engine. Its data is the node's disk.
 #[derive(Debug, Clone)]
 pub(crate) struct Engine {
-    /// Tells this run of an engine from every other.
+    /// A unique id of this engine process, which changes at each start.
     pub(crate) run: u64,
     pub(crate) leads: bool,
     /// The epoch at which it was started or promoted as leader.
@@ -45,7 +45,7 @@ pub(crate) struct Engine {
     pub(crate) sync_named: Option<SyncName>,
     /// The synchronous standby in effect, which follows the configuration with a delay.
     pub(crate) sync: Option<SyncName>,
-    /// Writes that wait: position after the write, and the write.
+    /// The writes that wait for the synchronous standby, keyed by the log position after each.
     pub(crate) waiting: BTreeMap<usize, u64>,
     pub(crate) peers: BTreeMap<usize, Peer>,
     /// The node that this engine replicates from.
@@ -55,7 +55,7 @@ pub(crate) struct Engine {
     /// Whether the guard kills the engine when the lease expires, and that deadline by the node's clock.
     pub(crate) fenced: bool,
     pub(crate) deadline: Local,
-    /// The end of the log when every commit was seen to wait.
+    /// The log's end at the time when all commits were known to wait for the standby (the sync barrier).
     pub(crate) barrier: usize,
 }
 

@@ -157,8 +157,8 @@ impl World {
         self.after(lasts, Event::Heal(Fault::Cut(pair.0, pair.1)));
     }
 
-    /// Injects faults around a declaration that the standby is in sync. The declaration is delayed, the standby is cut off, and
-    /// the primary dies soon after it has come, in half of the cases after an earlier short death. Returns the delay.
+    /// Injects faults around the catalog write that declares the standby in sync. The write is delayed, the standby is cut off, and
+    /// the primary dies soon after the write arrives. In half of the cases it also dies briefly before. Returns the delay.
     pub(crate) fn ambush_declaration(&mut self, primary: usize, standby: usize) -> u64 {
         let late = self.pick(2_200, 5_000);
         let away = self.pick(8_000, 12_000);

@@ -1,4 +1,4 @@
-//! Faults of one host while all copies are healthy: its disk goes back in time, or it cannot follow the catalog.
+//! Injects faults into one host while all database copies are healthy: its disk is rolled back, or its catalog view stalls.
 
 use crate::observe::Breach;
 use crate::record::{NODES, database, index_of};

@@ -63,7 +63,7 @@ pub(crate) struct Node {
     pub(crate) is_view_stalled: bool,
     /// The catalog revision in the last reply to a lease renewal.
     pub(crate) renewed_at: Revision,
-    /// Its disk was rolled back, and the catalog has not heard of that.
+    /// Whether the node's disk was rolled back, and the catalog does not know it yet.
     pub(crate) has_older_disk: bool,
     pub(crate) lease_until: Option<Local>,
     pub(crate) leading: Option<Leading>,

@@ -1,4 +1,4 @@
-//! The histories that the checkers get, and the violations that they find.
+//! The operation histories that a simulation records for the checkers, and the violations that they find.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,14 +19,14 @@ const STORY_LINES_MAX: usize = 400;
 /// For this long after a node was wrongly considered dead, a new primary's start is attributed to that mistake.
 const WRONG_FOR_MS: u64 = 5_000;
 
-/// A promise that was broken.
+/// A violated guarantee that the simulation found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Breach {
     /// The final primary's data does not match the acknowledged writes.
     Ledger(LedgerVerdict),
     /// Epoch fencing was violated.
     Fencing(FencingBreach),
-    /// A member was promoted that should not have been.
+    /// A standby was promoted although it was not safe to promote.
     Promotion(PromotionBreach),
     /// Split brain: a primary whose zone was silent still ran when its successor began to lead.
     ServesBeside {
@@ -35,7 +35,7 @@ pub enum Breach {
         /// The newer epoch.
         epoch: u64,
     },
-    /// A complete copy was removed before another had replaced it.
+    /// A complete copy of the database was removed before its replacement was ready.
     ThrownAway {
         /// The node that held the copy.
         node: String,
@@ -62,10 +62,10 @@ pub enum Breach {
     Stuck(String),
 }
 
-/// Histories and breaches, as they grow.
+/// The operation histories and the violations that a simulation has recorded so far.
 #[derive(Debug)]
 pub(crate) struct Observed {
-    /// Where the nodes' clocks begin.
+    /// The instant that serves as time zero for the simulated nodes' clocks.
     pub(crate) origin: Instant,
     pub(crate) breaches: Vec<Breach>,
     pub(crate) story: Vec<String>,
@@ -218,7 +218,7 @@ impl World {
         }
     }
 
-    /// An engine begins to lead.
+    /// Records that an engine starts as the primary of an epoch, for the fencing checks.
     pub(crate) fn observe_beginning(&mut self, node: usize, epoch: u64, silent: bool) {
         let beginning = Beginning {
             epoch,

@@ -1,4 +1,4 @@
-//! The one database of a world, as its catalog holds it.
+//! The catalog record of the simulation's single database.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 
 /// Id of the database, and its resource id.
 pub(crate) const ID: &str = "db";
-/// Where the catalog holds it.
+/// The catalog key of the simulated database's record.
 const KEY: &str = "rds/instance/db";
-/// Nodes, one a zone.
+/// The number of simulated nodes, one in each zone.
 pub(crate) const NODES: usize = 3;
 
 /// The fields of `rds::Instance` on which decisions about members depend.
@@ -58,7 +58,7 @@ pub(crate) fn index_of(node: &NodeId) -> usize {
     node.zone().letter() as usize - 'a' as usize
 }
 
-/// How many versions of the record stay decoded: the newest, and those that nodes which are behind still see.
+/// How many decoded versions of the database's record are cached: the newest, and those that lagging nodes still see.
 const DECODED_MAX: usize = 8;
 
 thread_local! {

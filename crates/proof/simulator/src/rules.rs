@@ -1,40 +1,40 @@
-//! Which rules a world plays by: the product's, or with one of them broken, to show that the checkers see it.
+//! The simulation's switches: scenarios, and injected bugs that the checkers must find.
 
 /// Switches of a simulation. The first three choose the scenario; each other one breaks a safety rule on purpose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Rules {
-    /// Engines are of a version whose first commits do not wait for the standby that they are started with.
+    /// Scenario: the engine version's first commits after startup do not wait for the configured synchronous standby.
     pub waits_late: bool,
     /// The database is a Multi-AZ DB cluster, with a second standby.
     pub two_standbys: bool,
     /// At the end of the run, one disk is rolled back, and one host stops receiving catalog changes.
     pub host_faults: bool,
-    /// A node does not compare its disk with the catalog.
+    /// Injected bug: a node does not check with the catalog whether its disk was rolled back.
     pub trust_older_disks: bool,
-    /// A node renews its lease although its catalog view is behind the revision of the previous renewal.
+    /// Injected bug: a node renews its lease although its catalog view is behind the revision of the previous renewal.
     pub renew_without_view: bool,
-    /// A primary whose first commits skip synchronous replication starts while its standby still counts as in sync.
+    /// Injected bug: a primary whose first commits skip synchronous replication starts while its standby still counts as in sync.
     pub trust_first_commits: bool,
-    /// A standby is promoted whatever the catalog says of it.
+    /// Injected bug: a standby is promoted even if the catalog does not record it as in sync.
     pub promote_unsynced: bool,
-    /// The primary stops waiting before the catalog says that the standby is not in sync.
+    /// Injected bug: the primary stops waiting for its standby before the catalog records that the standby is not in sync.
     pub stop_before_declaring: bool,
-    /// The standby is declared in sync without first proving that every commit waits for it (the sync barrier).
+    /// Injected bug: the standby is declared in sync without first proving that every commit waits for it (the sync barrier).
     pub no_barrier: bool,
-    /// Engines are not killed when their node's lease expires.
+    /// Injected bug: engines are not killed when their node's lease expires.
     pub no_fence: bool,
-    /// A catalog write that declares the standby in sync is assumed to have failed if its outcome is unknown.
+    /// Injected bug: a catalog write that declares the standby in sync is assumed to have failed if its outcome is unknown.
     pub forget_unknown_declaration: bool,
-    /// A leader starts after reading the catalog, without a write that outdates those of its node's earlier incarnation.
+    /// Injected bug: a primary starts after only reading the catalog, without the write that fences its node's earlier incarnation.
     pub start_without_claim: bool,
-    /// Waiting for one standby counts as waiting for the one that took its place.
+    /// Injected bug: a primary whose commits wait for a replaced standby counts as waiting for the new one.
     pub wait_for_any: bool,
-    /// An engine's address is written when the engine starts, and never again.
+    /// Injected bug: an engine's address is written to the catalog only when the engine starts, and never again.
     pub write_address_once: bool,
-    /// A copy is removed before the one that replaces it is made.
+    /// Injected bug: a database copy is removed before the copy that replaces it is made.
     pub remove_before_copy: bool,
-    /// A standby that was replaced removes its copy before its replacement is complete.
+    /// Injected bug: a standby that was replaced removes its data before its replacement is complete.
     pub leave_at_once: bool,
-    /// A deposed leader's controller forwards its decisions to the new leader.
+    /// Injected bug: a deposed catalog leader's controller forwards its decisions to the new leader.
     pub forward_decisions: bool,
 }

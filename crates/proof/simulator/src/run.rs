@@ -1,4 +1,4 @@
-//! A whole run: faults for a while, then a fault-free period, then a time without the standby, then the checks.
+//! Simulates one seed: a period with faults, a fault-free period, a period without the standby, then the checks.
 
 use quorate_rds::model::{MemberState, Topology};
 
@@ -7,7 +7,7 @@ use crate::record::{database, index_of};
 use crate::rules::Rules;
 use crate::world::World;
 
-/// How long things break, in milliseconds of the world.
+/// How long faults are injected, in simulated milliseconds.
 const FAULTS_MS: u64 = 60_000;
 /// How long the database may take to be available and in sync after the faults end.
 pub(crate) const RECOVERY_MS: u64 = 90_000;
@@ -22,18 +22,18 @@ const SETTLES_MS: u64 = 1_000;
 /// Time after the standby's loss by which in-flight writes are acknowledged, and the region knows of the loss.
 const ON_ITS_WAY_MS: u64 = 500;
 
-/// The result of a run.
+/// The result of simulating one seed.
 #[derive(Debug, Clone)]
 pub struct Ran {
     /// Broken promises; none when all were kept.
     pub breaches: Vec<Breach>,
     /// Writes that were acknowledged.
     pub acknowledged: u64,
-    /// Promotions.
+    /// The number of times that a standby was promoted.
     pub promotions: u64,
     /// From the end of the faults until the database was available and in sync.
     pub recovered_ms: u64,
-    /// The last lines of what happened.
+    /// The last lines of the simulation's event trace.
     pub story: Vec<String>,
 }
 

@@ -8,7 +8,7 @@ use crate::world::{Event, World};
 const STREAM_SILENCE_MS: u64 = 3_000;
 
 impl World {
-    /// One round of the engine on a node: connect where it should follow, send to those that follow it.
+    /// Runs one replication step of a node's engine: it connects to its upstream if needed, and sends log to its followers.
     pub(crate) fn stream(&mut self, node: usize) {
         let again = self.pick(15, 40);
         self.after(again, Event::Stream(node));
@@ -33,7 +33,7 @@ impl World {
         let connection = engine.connection;
         let heard_at = engine.heard_at;
         let there = self.nodes[upstream].engine.as_ref().map(|e| e.run);
-        // A process that ended closes its connections; a link that is cut, or a stopped zone, says nothing.
+        // A process that exits closes its connections. A cut link or a paused zone gives no such signal.
         let closed =
             self.linked(node, upstream) && connection.is_some_and(|(_, at)| there != Some(at));
         let silent = now.saturating_sub(heard_at) > STREAM_SILENCE_MS;

@@ -48,18 +48,18 @@ pub(crate) enum Event {
     Answered(usize, u64, Outcome, Store),
     /// The outcome of a controller's proposal arrives.
     Decided(usize),
-    /// A watch brings a newer catalog.
+    /// A catalog watch delivers this newer state to a node.
     Watch(usize, Store),
     /// A node renews its session.
     Renew(usize),
-    /// A renewal reaches the leader: node, its incarnation, when it was sent by its clock, to whom.
+    /// A lease renewal reaches the catalog's leader. Holds the node, its incarnation, the send time by its clock, and the receiver.
     Renewal(usize, u32, Local, usize),
     /// The leader confirms a renewal with its quorum: the renewal's fields, the time of receipt by the leader's clock, and the
     /// term.
     Confirm(usize, u32, Local, usize, Local, u64),
     /// The leader's reply to a lease renewal: when the renewal was sent, and the catalog that the view must reach.
     Renewed(usize, Local, Store),
-    /// The controller beside a leader polls.
+    /// The controller on this node, which considers itself the catalog's leader, polls.
     Control(usize),
     /// Voters check whether the leader still leads.
     Election,
@@ -83,7 +83,7 @@ pub(crate) enum Event {
     Write,
     /// The gateway's catalog view catches up.
     Gateway(Store),
-    /// Something breaks.
+    /// The simulation injects a random fault.
     Break,
     /// A node is killed, for so long.
     Kill(usize, u64),
@@ -133,7 +133,7 @@ pub(crate) struct World {
     pub(crate) gateway: Store,
     /// Pairs of zones that do not reach each other.
     pub(crate) cut: BTreeMap<(usize, usize), u32>,
-    /// When processes were seen to have ended, rightly or not.
+    /// When each node's process was reported as exited, rightly or wrongly.
     pub(crate) ended: [Option<u64>; NODES],
     /// When each node was last wrongly considered dead.
     pub(crate) taken_for_ended: [u64; NODES],

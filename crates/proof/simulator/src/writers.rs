@@ -1,4 +1,4 @@
-//! Clients: most write where the endpoint leads, some to whatever engine takes writes.
+//! Simulated clients. Most write through the database's endpoint, and some directly to any engine that accepts writes.
 
 use quorate_oracle::WriteId;
 use quorate_oracle::ledger::Outcome;

@@ -5,7 +5,7 @@ use quorate_simulator::{Breach, Ran, Rules, run_seed};
 
 /// The number of seeds that a test run uses by default.
 const SEEDS_DEFAULT: u64 = 300;
-/// Within how many seeds a broken rule must be seen.
+/// The number of seeds within which the checkers must find an injected bug.
 const BROKEN_SEEDS_MAX: u64 = 1_500;
 
 fn number(name: &str) -> Option<u64> {
@@ -154,7 +154,7 @@ fn the_same_seed_tells_the_same_story() {
     );
 }
 
-/// The first breach of the expected kind within the seeds.
+/// Asserts that some seed finds a violation of the expected kind under these rules.
 fn caught(name: &str, rules: Rules, expected: fn(&Breach) -> bool) {
     let from = number("FROM").unwrap_or(0);
     for seed in from..from + number("SEEDS").unwrap_or(0).max(BROKEN_SEEDS_MAX) {

@@ -1,4 +1,4 @@
-//! The controller: starts a writer when there is none, and replaces copies.
+//! The simulated controller: starts a volume writer when there is none, and replaces segment copies.
 
 use quorate_volume::protocol::GroupIndex;
 

@@ -101,7 +101,7 @@ impl World {
         self.schedule(lasts, Event::Heal);
     }
 
-    /// A third of the nodes, counted from `first`.
+    /// The indices of a third of the simulated nodes, starting at `first`.
     fn third(&self, first: usize) -> BTreeSet<usize> {
         let nodes = self.nodes.len();
         (0..nodes / 3).map(|i| (first + i) % nodes).collect()

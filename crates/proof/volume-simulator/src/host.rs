@@ -1,4 +1,4 @@
-//! A host: a process that opens the volume and writes it, until another one has taken over.
+//! A simulated database host: a process that opens the volume and writes it, until another one takes over.
 
 use quorate_volume::protocol::GroupIndex;
 

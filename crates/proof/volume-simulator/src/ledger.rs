@@ -14,7 +14,7 @@ pub(crate) struct Made {
     pub(crate) record: Record,
 }
 
-/// One acknowledgement: everything up to `lsn` is kept.
+/// One acknowledgement by a writer: all records up to `lsn` are durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Acknowledged {
     pub(crate) epoch: VolumeEpoch,

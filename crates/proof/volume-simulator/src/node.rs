@@ -34,7 +34,7 @@ pub(crate) struct Node {
     waiting: VecDeque<(u64, Endpoint, Body)>,
 }
 
-/// Messages on their way out.
+/// A simulated node's outgoing messages, each with its destination.
 pub(crate) type Out = Vec<(Endpoint, Body)>;
 
 impl Node {
@@ -143,7 +143,7 @@ impl Node {
         out.push((to, answer));
     }
 
-    /// Starts a sync when one is needed: how long it takes, and how far it goes.
+    /// Starts a simulated fsync if one is needed. Returns its duration, and the log position that it covers.
     pub(crate) fn begin_sync(&mut self) -> Option<(u64, u64)> {
         if !self.up || self.is_syncing || self.handed == self.synced {
             return None;

@@ -108,7 +108,7 @@ impl Opener {
         }
     }
 
-    /// The writer, when the recovery is finished.
+    /// Returns the volume's new writer once its recovery has finished.
     pub(crate) fn finished(&self, stage: &mut Stage) -> Option<Writer> {
         let writer = self.opening.finished()?;
         let history = writer.history().clone();

@@ -1,35 +1,35 @@
-//! Rules that a world may break on purpose, to show that the checks see it.
+//! Injected bugs: safety rules that the simulation can break on purpose, to show that the checks notice.
 
-/// Which rule is broken; none by default.
+/// Switches that each inject one bug into the volume simulation. All are off by default.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Rules {
-    /// A writer acknowledges what three copies have.
+    /// Injected bug: a writer acknowledges records that only three copies have, instead of four.
     pub acknowledges_at_three: bool,
-    /// Answers leave a node before its disk has synced.
+    /// Injected bug: a node replies before its disk has synced.
     pub answers_before_sync: bool,
-    /// A writer assumes that the copies have adopted its truncation history and caught up, before they confirm it.
+    /// Injected bug: a writer assumes that the copies have adopted its truncation history and caught up, before they confirm it.
     pub writes_before_adoption: bool,
-    /// A node's store keeps records that became void.
+    /// Injected bug: a node's store keeps records that a recovery has truncated.
     pub keeps_void_records: bool,
-    /// A node's store does not persist promised epochs and log truncation points.
+    /// Injected bug: a node's store does not persist promised epochs and log truncation points.
     pub forgets_state: bool,
-    /// Pages are persisted without the segment's state, which has the complete LSN.
+    /// Injected bug: pages are persisted without the segment's state, which has the complete LSN.
     pub pages_without_state: bool,
-    /// A replaced copy is dropped before its replacement has caught up.
+    /// Injected bug: a replaced copy is dropped before its replacement has caught up.
     pub settles_unfilled: bool,
-    /// A page is read as of the volume's LSN instead of its group's last record.
+    /// Injected bug: a page is read as of the volume's LSN instead of its protection group's last record.
     pub reads_above_tail: bool,
-    /// A superseded writer uses protection groups that were added after it was replaced.
+    /// Injected bug: a superseded writer uses protection groups that were added after it was replaced.
     pub uses_groups_of_others: bool,
-    /// A read view is made of answers that were given while a writer went on, without asking again.
+    /// Injected bug: a read view is built from a single poll of the copies, although a writer may have advanced meanwhile.
     pub polls_once: bool,
-    /// A node serves a read view whose records a recovery has truncated.
+    /// Injected bug: a node serves a read view whose records a recovery has truncated.
     pub shows_overruled: bool,
-    /// Two copies of a group may lose synced records at the same time: more than the quorums bear.
+    /// Injected fault: two copies of a group may lose synced records at the same time, which is more than the quorums tolerate.
     pub damages_two: bool,
-    /// A log-only copy takes the base LSN and VDL of its node's page-holding copy, but not that copy's log truncation points.
+    /// Injected bug: a log-only copy takes the base LSN and VDL of its node's page-holding copy, but not its log truncation points.
     pub relies_without_history: bool,
-    /// A log-only copy does not fetch the pages after its node's page-holding copy has left.
+    /// Injected bug: a log-only copy does not fetch the pages after its node's page-holding copy has left.
     pub stays_without_pages: bool,
     /// Every copy keeps pages, as in format 1. This breaks no promise.
     pub without_page_holders: bool,

@@ -164,7 +164,7 @@ mod tests {
     use super::*;
     use crate::network::Network;
 
-    /// A world of six nodes in which nothing breaks by itself.
+    /// A simulated world of six nodes, without random faults.
     fn sound_world() -> World {
         let worlds = (1..).map(|seed| World::new(seed, Rules::default(), false));
         let mut world = worlds

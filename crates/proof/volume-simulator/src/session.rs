@@ -18,7 +18,7 @@ const WAITING_MAX: usize = 80;
 const RESENT_MAX: usize = 12;
 /// The number of atomic writes that a writer makes after the faults have ended.
 const QUIET_UNITS: u32 = 3;
-/// Copies of a group that may refuse before the writer considers itself fenced.
+/// The most copies of a group that may reject a writer's requests before it considers itself fenced.
 const REFUSALS_MAX: usize = 2;
 
 #[derive(Debug)]
@@ -35,7 +35,7 @@ pub(crate) struct Session {
     boots: BTreeMap<Place, u64>,
     refused: BTreeSet<Place>,
     quiet_units: u32,
-    /// Records that three copies of each group do not have yet, for a writer that acknowledges too early.
+    /// For the injected bug of acknowledging at three copies: the records that three copies of their group do not have yet.
     early: VecDeque<(Lsn, GroupIndex, bool)>,
     early_reached: BTreeMap<Place, Lsn>,
 }

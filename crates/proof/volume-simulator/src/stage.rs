@@ -1,4 +1,4 @@
-//! State shared by all actors of a world: the clock, randomness, the catalog, the run's ground truth and the outbox.
+//! State shared by all actors of a simulation: the clock, randomness, the catalog, the run's ground truth and the outbox.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use crate::ledger::{Acknowledged, Ledger};
 use crate::message::{Body, Endpoint, Place};
 use crate::rules::Rules;
 
-/// Event counters of a run.
+/// The event counters of one simulated seed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Recoveries that were begun.
@@ -28,11 +28,11 @@ pub struct Counts {
     pub lost: u64,
     /// Replacements of a copy that were started.
     pub doubled: u64,
-    /// Replacements that were kept.
+    /// The number of copy replacements that were completed.
     pub replaced: u64,
-    /// Replacements that were rolled back.
+    /// The number of copy replacements that were rolled back.
     pub taken_back: u64,
-    /// Records made.
+    /// The number of log records that writers created.
     pub records: u64,
     /// The number of times that a writer's volume durable LSN (VDL) advanced.
     pub acknowledgements: u64,
@@ -40,7 +40,7 @@ pub struct Counts {
     pub voided: u64,
     /// The number of times that a copy coalesced log records into its pages.
     pub coalesced: u64,
-    /// Answers of peers that brought pages beside records.
+    /// The number of gossip replies that carried pages as well as records.
     pub copied: u64,
     /// Pages read and checked.
     pub reads: u64,
@@ -48,7 +48,7 @@ pub struct Counts {
     pub found_views: u64,
     /// Writers that learned that another one has taken over.
     pub fenced: u64,
-    /// Messages.
+    /// The number of simulated network messages.
     pub messages: u64,
 }
 
@@ -98,7 +98,7 @@ pub(crate) struct Stage {
     pub(crate) lost: BTreeSet<Place>,
     /// The read points of the read views that a writer knows of.
     pub(crate) views: BTreeMap<u64, Lsn>,
-    /// Faults have ended.
+    /// Whether the simulation's fault period has ended.
     pub(crate) is_quiet: bool,
     pub(crate) counts: Counts,
     pub(crate) out: Vec<(Endpoint, Body)>,

@@ -19,9 +19,9 @@ use crate::stage::{Counts, Stage};
 
 const HOSTS: usize = 3;
 const READERS: usize = 2;
-/// Ids reserved per read view: each round of requests uses one.
+/// The view ids reserved for each read view, which uses a new one each time that it polls the copies.
 const VIEW_NUMBERS: u64 = 1_000;
-/// In one of so many worlds all nodes crash at the same time.
+/// In one of this many seeds, a simulated power cut crashes all nodes at once.
 const POWER_FAILS_EVERY: u64 = 10;
 
 #[derive(Debug)]
@@ -141,7 +141,7 @@ impl World {
         world
     }
 
-    /// Biases the world towards the rare conditions that expose the broken rule.
+    /// Biases the simulation towards the rare conditions that expose the injected bug.
     fn shape(&mut self) {
         let rules = self.stage.rules;
         if rules.settles_unfilled {

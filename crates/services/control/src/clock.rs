@@ -72,7 +72,8 @@ pub fn tell_clocks(router: &mut Router) {
     router.on(CLOCKS, |_, (): ()| std::future::ready(Ok(Reading::own())));
 }
 
-/// Keeps this process's time at the region's, until the future is dropped. Cancels `agreed` once there is such a time.
+/// Keeps this process's clock in sync with the region's time, until the future is dropped. Cancels `agreed` once that time is
+/// known.
 pub async fn keep_time(
     node: NodeId,
     voters: Vec<Voter>,
@@ -88,7 +89,8 @@ pub async fn keep_time(
         let own = Reading::own();
         heard.extend(voters.iter().any(|voter| voter.node == node).then_some(own));
         let time = decide_time(own, &heard, voters.len());
-        // Clocks are not read at one instant, so two that were wrong one after the other can look like a majority.
+        // Require two comparisons in a row before a jump. Clocks are not read at one instant, so two that were wrong in turn can
+        // look like a majority.
         jump_seen = !jump_seen && own.agreed.is_some_and(|known| !known.agrees_with(time));
         let is_unanimous = heard.len() > 1 && heard.iter().all(|one| one.host.agrees_with(time));
         if jump_seen || !(own.agreed.is_some() || is_unanimous || had_lease) {
@@ -107,7 +109,7 @@ pub async fn keep_time(
     }
 }
 
-/// The clocks of the other voters that answer, carried forward to now.
+/// Reads the clocks of the other voters that answer, and adjusts each reading for the time elapsed since.
 async fn ask_others(own: &NodeId, voters: &[Voter], caller: &Arc<Caller>) -> Vec<Reading> {
     let mut calls = JoinSet::new();
     for Voter { node, address } in voters.iter().filter(|voter| voter.node != *own).cloned() {

@@ -30,7 +30,7 @@ impl LeaseConfig {
         Duration::from_millis(self.lease_ms)
     }
 
-    /// When the leader takes a silent node's lease to be over.
+    /// The time without a renewal after which the catalog's leader considers a node's lease expired.
     #[must_use]
     pub fn expiry(&self) -> Duration {
         Duration::from_millis(self.lease_ms + self.margin_ms)

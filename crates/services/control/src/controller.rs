@@ -24,8 +24,8 @@ use crate::view::View;
 /// The most commits in flight: the failovers of a zone do not wait for each other's round trips.
 const COMMITS_AT_ONCE: usize = 16;
 
-/// While all has been well for `CALM_AFTER`, the next full reconcile pass waits this many times as long as the last one took. So
-/// a large region costs little more than a small one.
+/// While all nodes are up and the controller has been idle for `CALM_AFTER`, its full reconcile passes are this many times their
+/// duration apart. So a large region costs little more than a small one.
 const CALM_FACTOR: u32 = 1_000;
 const BUSY_FACTOR: u32 = 20;
 const CALM_AFTER: Duration = Duration::from_secs(3);
@@ -33,12 +33,12 @@ const CALM_AFTER: Duration = Duration::from_secs(3);
 const REPORTS_MATTER_BELOW: Duration = Duration::from_secs(10);
 const ROUTINE_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// One change: the transaction and, for the log, what it is.
+/// A catalog change that a controller has planned: its transaction, and a description for the log.
 #[derive(Debug, Clone)]
 pub struct Plan {
     /// The transaction to commit.
     pub txn: Txn,
-    /// As in `db1: status available`.
+    /// The change's description for the log, as in `db1: status available`.
     pub what: String,
 }
 
@@ -50,7 +50,7 @@ pub trait Controller: Send {
     /// The catalog cannot be read.
     fn plans(&mut self, view: &View, roster: Roster) -> Result<Vec<Plan>, CatalogError>;
 
-    /// The changes that are due to the resources among `changed`. The next full pass finds what follows for others.
+    /// Plans only for the resources whose records are in `changed`. The next full pass handles any effects on others.
     ///
     /// # Errors
     /// The catalog cannot be read.
@@ -140,7 +140,7 @@ struct Passes<'a, C> {
 }
 
 impl<C: Controller> Passes<'_, C> {
-    /// Makes the changes that are due to some resources, or to all. True if there was any.
+    /// Runs one reconcile pass over the changed resources, or over all. True if any catalog change was due.
     async fn run(&mut self, only: Option<ChangedKeys>) -> bool {
         self.seen = self.view.revision();
         self.decide(only).await.unwrap_or_else(|error| {

@@ -144,8 +144,8 @@ async fn watch(
     }
 }
 
-/// Whether a node's process answers within this time, and takes new connections. Without those, a closed port of its host looks
-/// like a busy one.
+/// Whether a node answers an RPC and accepts a new TCP connection within this time. On a host that accepts none, a closed port
+/// looks like a busy one.
 pub async fn answers(
     caller: &Caller,
     node: &NodeId,

@@ -25,7 +25,7 @@ const ADVANCE_EVERY: Duration = Duration::from_secs(2);
 /// A node's counter for detecting a disk rollback. Id in the catalog: the node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskStamp {
-    /// Zero at first, and a new random number after each rollback.
+    /// Identifies the disk's timeline: zero at first, and a new random number after each detected rollback.
     pub timeline: u64,
     /// A counter that only grows within a timeline.
     pub count: u64,

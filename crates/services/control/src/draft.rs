@@ -15,8 +15,8 @@ use crate::store::Store;
 use crate::txn::{Condition, Txn, Write};
 use crate::view::View;
 
-/// A new catalog's revision begins this far above its draft. A gateway that has seen more of the lost one then still takes it for
-/// newer.
+/// A catalog created from a draft starts at a revision this far above the draft's. So a gateway that saw later revisions of the
+/// lost catalog still accepts it as newer.
 const REVISION_GAP: u64 = 1 << 32;
 
 /// A private copy of the catalog.

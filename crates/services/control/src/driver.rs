@@ -1,4 +1,4 @@
-//! The agents' loop: one driver for each member of a resource that is placed on a node, or that left something there.
+//! The agents' reconcile loop. A node runs one driver for each member (a copy of a database or cache) placed or left over there.
 //!
 //! A driver polls, executes the next step, and polls again: at once after a step, when something changes, or after an interval.
 
@@ -32,15 +32,15 @@ const REGISTER_AGAIN: Duration = Duration::from_millis(300);
 /// The result of one reconcile pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress {
-    /// A step was executed: poll again at once.
+    /// The driver executed a reconcile step, and polls again at once.
     Done,
     /// The member is in its desired state.
     Steady,
     /// The member is in its desired state, and urgent events wake it. A node with many members polls it less often.
     Idle,
-    /// Nothing runs, so only a change of the catalog calls for a poll.
+    /// The member runs no process, so its driver polls again only after a catalog change.
     Asleep,
-    /// Something elsewhere has to happen first.
+    /// The member's next step waits for something to happen elsewhere.
     Waiting,
     /// The member is gone from the catalog and from the disk.
     Gone,
@@ -48,7 +48,7 @@ pub enum Progress {
 
 /// A node's copy of a database or cache, which the agent's loop reconciles.
 pub trait Driven: Send + 'static {
-    /// Why a step was not done.
+    /// The error of a failed reconcile step.
     type Error: Display + Send;
 
     /// Polls the member's state, and executes the next step.
@@ -61,7 +61,7 @@ pub trait Driven: Send + 'static {
     /// retried after its backoff.
     fn woken(&mut self, after_failure: bool) -> impl Future<Output = ()> + Send;
 
-    /// Takes note of a step that failed. It is tried again.
+    /// Handles the error of a failed reconcile step, which is then retried.
     fn failed(&mut self, error: Self::Error) -> impl Future<Output = ()> + Send;
 
     /// Stops the member's processes cleanly, when the node shuts down.

@@ -18,8 +18,8 @@ pub struct Endpoint {
     pub at: EndpointAddress,
     /// The servers that get connections, round-robin; empty while nobody serves: new connections then wait, with a timeout.
     pub targets: Vec<SocketAddr>,
-    /// The epoch of the targets. When it changes, all older connections are cut at once; when it stays, those to targets
-    /// that are not listed any more.
+    /// The epoch of the endpoint's servers. If it changes, all older connections are cut at once. Otherwise only those to servers
+    /// that are no longer listed are cut.
     pub epoch: Epoch,
     /// The protocol of the relayed traffic.
     pub protocol: EndpointProtocol,
@@ -91,7 +91,8 @@ impl Record for Endpoint {
     }
 }
 
-/// Hands out the addresses of endpoints: the gateway that answers an API call listens before the catalog hears of it.
+/// Allocates the listening addresses of new endpoints. The gateway that handles the API call listens before the catalog records
+/// one.
 pub trait EndpointPorts: Send + Sync {
     /// Reserves `wanted` when it is free, else its port at another address, else a port of the configured range.
     /// The listener is held until an endpoint with this address appears in the catalog, or for a bounded

@@ -6,9 +6,9 @@ pub enum EndpointHost {
     /// The endpoint's own name or address.
     #[default]
     Own,
-    /// One name that leads to all gateways.
+    /// A fixed host name that resolves to all gateways.
     Fixed(String),
-    /// The host by which the client has reached the API. A container has another one for each network.
+    /// The host by which the client reached the API. A container has a different one on each of its networks.
     Called,
 }
 

@@ -21,7 +21,7 @@ const KEPT_MAX: usize = 5_000;
 const TRIM_BATCH_MAX: usize = 200;
 const TRIM_EVERY: Duration = Duration::from_secs(300);
 
-/// A record of something that happened.
+/// A catalog record of an event, with its timestamp.
 pub trait Dated: Record {
     /// When it happened.
     fn at(&self) -> UnixMillis;

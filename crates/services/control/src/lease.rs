@@ -84,7 +84,7 @@ impl Lease {
             .store(is_withdrawn, Ordering::Relaxed);
     }
 
-    /// Sets what the node observes under `key`; none removes it. The next renewal carries it.
+    /// Sets the report that this node sends the catalog's leader under `key`, with its next lease renewal; none removes it.
     pub fn observe(&self, key: &str, value: Option<Vec<u8>>) {
         let mut observed = self
             .shared
@@ -97,7 +97,7 @@ impl Lease {
         };
     }
 
-    /// Sets a sentence that `status` and `doctor` show of this node; none removes it. A new one is logged too.
+    /// Sets a warning about this node, which `status` and `doctor` show; none removes it. A new warning is also logged.
     pub fn warn(&self, subject: &str, sentence: Option<String>) {
         let key = format!("{WARNING}{subject}");
         if let Some(sentence) = sentence
@@ -119,7 +119,7 @@ impl Lease {
         observed.expect("no holder of the lock panics").clone()
     }
 
-    /// Renews at once rather than when it is due: something was observed that cannot wait.
+    /// Renews the lease at once, to deliver an urgent report to the catalog's leader.
     pub fn renew_now(&self) {
         self.observe(URGENT, Some(rand::random::<[u8; 8]>().to_vec()));
         self.shared.now.notify_one();

@@ -10,8 +10,8 @@ use crate::error::CatalogError;
 use crate::record::{Record, Stored};
 use crate::view::View;
 
-/// A node that is being drained. Id in the catalog: the node's id. Each service's controller places nothing new there, and puts
-/// what is there on other nodes while this one still serves it.
+/// The catalog record of a node that is being drained, keyed by the node's id. Controllers place nothing new there, and move its
+/// copies to other nodes while it still serves them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leaving {
     /// When the drain was requested.

@@ -1,6 +1,6 @@
 //! Catalog, watches, leases, and the loops of controllers and agents.
 //!
-//! Owns what is true of the region and who may say so. Must not know what any record means:
+//! Owns the region's replicated state, and the leases that let nodes act on it. Must not know what any record means:
 //! services own their record types and put them here as bytes.
 
 mod absence;

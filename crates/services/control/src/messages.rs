@@ -44,7 +44,7 @@ pub(crate) struct WatchQuestion {
 pub(crate) enum WatchAnswer {
     /// All changes after the request's revision, up to this one.
     Changes(Revision, Vec<Change>),
-    /// The voter no longer knows the changes one by one: the whole catalog.
+    /// The whole catalog, sent when the voter no longer has the individual changes.
     Whole(Store),
 }
 

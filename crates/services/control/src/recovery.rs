@@ -42,7 +42,7 @@ pub trait Recoverable: Sync {
     /// Lists the backups that the backup tables describe.
     fn archived(&self, backups: &Draft) -> Result<Vec<Archived>, CatalogError>;
 
-    /// The names of the objects that a manifest lists, or why it cannot be read.
+    /// The names of the archive objects that a backup's manifest lists, or why the manifest cannot be read.
     fn parts(&self, _manifest: &[u8]) -> Result<Vec<String>, String> {
         Ok(Vec::new())
     }
@@ -98,7 +98,7 @@ pub struct Objects {
 /// One backup in an archive.
 #[derive(Debug, Clone, Serialize)]
 pub struct Archived {
-    /// Its name; none for a log.
+    /// The backup's name; none for an archived log.
     pub name: Option<String>,
     /// The resource that was backed up.
     pub resource: String,
@@ -142,11 +142,11 @@ impl Archived {
 pub struct Fate {
     /// The id of its record.
     pub id: String,
-    /// The point in time of its backup, if it is restored from one.
+    /// The point in time of the resource's backup, if it is restored from one.
     pub as_of: Option<UnixMillis>,
-    /// Where its data comes from, and what it may lack.
+    /// A description of where the recovered resource's data comes from, and what it may lack.
     pub source: String,
-    /// The objects that it needs.
+    /// The archive objects that the resource's restore needs.
     #[serde(skip)]
     pub objects: Objects,
 }

@@ -52,7 +52,7 @@ pub struct Replica {
     /// The last term in which this voter, as the leader, had applied all earlier commits.
     caught_up_in: AtomicU64,
     renewed: Notify,
-    /// See [`Replica::monitor_sessions`].
+    /// The session state whose changes wake the controllers at once. [`Replica::monitor_sessions`] publishes it.
     urgent: watch::Sender<Option<UrgentState>>,
     deaths: Deaths,
 }

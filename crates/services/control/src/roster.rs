@@ -100,7 +100,7 @@ impl Roster {
         &self.leaving
     }
 
-    /// Whether something may be placed on the node.
+    /// Whether new copies of resources may be placed on the node.
     #[must_use]
     pub fn is_place(&self, node: &NodeId) -> bool {
         self.is_alive(node) && !self.leaves(node)
@@ -163,14 +163,14 @@ mod tests {
         let a1 = "us-east-1a-1";
         let a2 = "us-east-1a-2";
         let b1 = "us-east-1b-1";
-        // An expired session: every node that has been silent as long is in doubt, in any zone.
+        // After one session has expired, every node that has been silent about as long may be down too, in any zone.
         let out = [
             (a1, Some(2_100), None),
             (a2, Some(1_500), None),
             (b1, Some(200), None),
         ];
         assert_eq!(heard(&out), [b1]);
-        // A process that has ended: the rest of its zone is in doubt.
+        // After a node's process has exited, the other nodes of its zone may be down too.
         let ended = |silent_ms| {
             heard(&[
                 (a1, Some(900), Some(600)),

@@ -60,7 +60,7 @@ impl Entry {
             return Ok(record.clone());
         }
         let record: R = decode(key, &self.value)?;
-        // A concurrent reader, or one of another type, decodes the record again.
+        // Caching may fail if a concurrent reader, or one of another record type, filled the cache first.
         let _ = self.decoded.0.set(Box::new(record.clone()));
         Ok(record)
     }

@@ -31,7 +31,7 @@ pub enum Work {
     Trial,
 }
 
-/// A node's priority queue that limits concurrent heavy work, such as copies and snapshots. Cheap to clone.
+/// A node's priority queue that limits concurrent heavy work, such as database copies and snapshots. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Turns(Arc<Shared>);
 

@@ -118,7 +118,7 @@ impl World {
         let opened = async {
             loop {
                 match open().await {
-                    // Work of the earlier run still holds the folder.
+                    // A task from before the voter's restart still holds its folder's lock.
                     Err(e) if e.to_string().contains("Locked") => {
                         tokio::time::sleep(Duration::from_millis(20)).await;
                     }
@@ -506,7 +506,7 @@ async fn a_restarted_leader_decides_nothing_until_it_has_replayed_its_log() {
         world.start_voter(at).await;
     }
     let catalog = world.catalog(0);
-    // In a region, lease renewals and controllers confirm the leader.
+    // Issue reads to confirm the leader, as lease renewals and controllers do in a real region.
     let reads = tokio::spawn(async move { while catalog.list::<Note>().await.is_err() {} });
     let first_decision = async {
         loop {

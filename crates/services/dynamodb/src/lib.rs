@@ -1,7 +1,7 @@
 //! The DynamoDB API and the partitions behind it.
 //!
-//! Owns tables, where their partitions are, and what every operation means. Must not know who carries its records
-//! (`control`), its bytes (`region`) or a request's signature (`wire`).
+//! Owns tables, where their partitions are, and what every operation means. Must not know how the catalog is replicated
+//! (`control`), how RPCs travel (`region`), or how requests are signed (`wire`).
 
 pub mod api;
 pub mod backups;

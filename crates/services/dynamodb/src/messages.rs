@@ -67,9 +67,9 @@ pub(crate) enum Op {
         plan: ScanPlan,
         freshness: Freshness,
     },
-    /// One write; `images` says whether the answer is to hold the item.
+    /// Writes one item. `images` says whether the reply includes the item's images.
     Write { write: Box<WriteOp>, images: bool },
-    /// The first half of a transaction: check and lock.
+    /// The first phase of a transaction's two-phase commit: check and lock the items.
     Prepare { txn: TxnId, writes: Vec<WriteOp> },
     /// The second phase of a transaction: apply the decision in the partition that owns the hash position.
     Finish {
@@ -127,15 +127,15 @@ pub(crate) enum Decision {
 /// A request of streams and backups.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum ChangeOp {
-    /// See `PartitionCalls::extents`.
+    /// Reports the extent of the partition's change log, after updating its change consumers. See `PartitionCalls::extents`.
     Extent {
         position: u64,
         taps: Taps,
         seal_ms: Option<u64>,
     },
-    /// Records of a stream.
+    /// Reads records from a stream shard.
     Shard(ShardRead),
-    /// The first changes of a range.
+    /// Reads the first page of changes in this range of the change log.
     Page(Range<Sequence>),
     /// This change consumer no longer needs the changes before this sequence number.
     Release(TapId, Sequence),
@@ -173,7 +173,7 @@ pub(crate) enum ShardPage {
     Trimmed,
 }
 
-/// The outcome of one write of a load.
+/// The outcome of one write in a batch that fills a new table.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Loaded {
     Done,
@@ -184,7 +184,7 @@ pub(crate) enum Loaded {
 /// A replica's answer.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Answer {
-    /// The item, cut to the projection, and its whole size.
+    /// The item with only the projected attributes, and the size of the full item.
     Item {
         item: Option<Item>,
         bytes: u64,
@@ -203,7 +203,7 @@ pub(crate) enum Answer {
     NotPrepared(Vec<Option<NotWritten>>),
     /// The outcome of the transaction.
     Decided(Decision),
-    /// Done.
+    /// The request succeeded, and returns no data.
     Done,
     /// The replica's progress and size.
     Measured(Measured),
@@ -263,7 +263,7 @@ pub(crate) struct Measured {
     pub(crate) applied: u64,
     pub(crate) items: u64,
     pub(crate) bytes: u64,
-    /// Changes that have not reached the indexes.
+    /// The number of queued updates that have not reached the GSIs.
     pub(crate) outbox: u64,
     /// The read units per second requested of this replica.
     pub(crate) reads_per_s: u64,

@@ -39,7 +39,7 @@ pub struct TableSurvey {
     pub status: &'static str,
     /// AWS's `BillingMode`.
     pub billing: &'static str,
-    /// Its items, as far as leaders have answered.
+    /// The table's item count, summed over the partitions that replied.
     pub items: u64,
     /// The items' size in bytes, by DynamoDB's rules.
     pub bytes: u64,
@@ -100,8 +100,8 @@ pub struct ReplicaSurvey {
     pub node: NodeId,
     /// Whether the node answered and the replica runs there.
     pub answers: bool,
-    /// Entries of the log that the leader has applied and this replica has not; of one that does not answer, those that
-    /// it is not known to have. None without a leader.
+    /// The replica's lag in log entries behind the leader's applied index. For an unresponsive replica, it is based on what the
+    /// leader knows it to have. None without a leader.
     pub lag_entries: Option<u64>,
 }
 
@@ -235,7 +235,7 @@ fn survey_partition(
 ) -> PartitionSurvey {
     let reply = |node: &NodeId| replies.and_then(|replies| replies.get(node));
     let all = replies.into_iter().flatten();
-    // After a change of leader two may say that they lead: the one that has applied more does.
+    // After a leader change, two replicas may claim to lead. Trust the one that has applied more.
     let leader = all
         .filter(|(_, counted)| counted.measured.leads)
         .max_by_key(|(_, counted)| counted.measured.applied);

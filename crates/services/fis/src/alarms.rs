@@ -1,4 +1,4 @@
-//! The alarms that stop experiments.
+//! The CloudWatch alarms that serve as stop conditions of FIS experiments.
 
 pub(crate) use quorate_cloudwatch::{AlarmState, alarm_name};
 

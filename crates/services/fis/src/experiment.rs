@@ -1,4 +1,4 @@
-//! An experiment's record: its plan, what its targets resolved to, and how far each action is.
+//! An FIS experiment's catalog record: its definition, the resources that its targets resolved to, and each action's progress.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ pub(crate) struct Experiment {
     /// The resolved resources, by target name. Written before any fault begins.
     pub(crate) resolved: BTreeMap<String, Vec<Resolved>>,
     pub(crate) created_at: UnixMillis,
-    /// Tells a repeated request from another one with the same client token.
+    /// The digest of the creating request, which tells a retry from a different request with the same client token.
     pub(crate) request_digest: String,
 }
 
@@ -72,14 +72,14 @@ impl Status {
     }
 }
 
-/// How far an experiment or an action is.
+/// The progress of an FIS experiment, or of one of its actions.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Progress {
     pub(crate) status: Status,
     pub(crate) reason: String,
     pub(crate) started_at: Option<UnixMillis>,
     pub(crate) ended_at: Option<UnixMillis>,
-    /// Of an action: what was seen of each resource, by its ARN.
+    /// For an FIS action: its observed effect on each resource, by ARN.
     pub(crate) findings: BTreeMap<String, Finding>,
 }
 
@@ -106,27 +106,28 @@ impl Progress {
     }
 }
 
-/// A resource that a target resolved to.
+/// A resource that an FIS experiment's target selected for fault injection.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Resolved {
     pub(crate) kind: Kind,
     pub(crate) id: String,
     pub(crate) arn: String,
-    /// Of a replication group: the zone that loses power.
+    /// For a cache replication group: the zone that loses power.
     pub(crate) zone: Option<ZoneName>,
-    /// Of a global table: its other regions.
+    /// For a global table: its other regions.
     pub(crate) regions: Vec<RegionName>,
 }
 
 impl Experiment {
-    /// The resources that an action hits.
+    /// The resources into which this FIS action injects its fault.
     pub(crate) fn resources_of(&self, action: &str) -> Vec<&Resolved> {
         let targets = self.plan.actions[action].targets.values();
         let resolved = targets.filter_map(|target| self.resolved.get(target));
         resolved.flatten().collect()
     }
 
-    /// The lasting fault that an action puts on a resource. It follows from the record alone, so any gateway can undo it.
+    /// The lasting fault that an FIS action injects into a resource. It derives from the experiment's record alone, so any gateway
+    /// can undo it.
     pub(crate) fn hold(&self, id: &str, name: &str, resource: &Resolved) -> Option<Hold> {
         let action = &self.plan.actions[name];
         let fault = match offerings::offer(&action.action_id)?.deed {

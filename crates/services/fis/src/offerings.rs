@@ -2,7 +2,7 @@
 
 use crate::world::Kind;
 
-/// The kind of fault or operation that an action performs.
+/// The kind of fault or operation that an FIS action performs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Deed {
     AssertAlarms,
@@ -13,7 +13,7 @@ pub(crate) enum Deed {
     Reboot,
 }
 
-/// A parameter of an action or of a resource type.
+/// A parameter of an FIS action or resource type.
 pub(crate) struct Parameter {
     pub(crate) name: &'static str,
     pub(crate) is_required: bool,
@@ -24,7 +24,7 @@ pub(crate) struct Offer {
     pub(crate) id: &'static str,
     pub(crate) deed: Deed,
     pub(crate) description: &'static str,
-    /// The key of its target, and that target's resource type.
+    /// The FIS action's target, if it has one: its key in the action's `targets` map, and its resource type.
     pub(crate) target: Option<(&'static str, &'static str)>,
     pub(crate) parameters: &'static [Parameter],
 }
@@ -33,7 +33,7 @@ pub(crate) struct ResourceType {
     pub(crate) name: &'static str,
     pub(crate) kind: Kind,
     pub(crate) description: &'static str,
-    /// The parameter that names zones, where it has one.
+    /// The resource type's parameter that selects Availability Zones, if it has one.
     pub(crate) parameters: &'static [Parameter],
 }
 
@@ -43,7 +43,7 @@ const DURATION: Parameter = Parameter {
     description: "How long the action lasts, in ISO 8601: from PT1S to PT12H.",
 };
 
-/// The supported actions, sorted by id.
+/// The supported FIS actions, sorted by id.
 pub(crate) static ACTIONS: [Offer; 7] = [
     Offer {
         id: "aws:cloudwatch:assert-alarm-state",

@@ -1,4 +1,4 @@
-//! Derives a finding from the polls of a resource, and a verdict from findings. Pure.
+//! Derives a fault's observed effect (a finding) from the polls of a resource, and an experiment's verdict from those. Pure.
 //!
 //! A finding says only what a poll has shown. No experiment writes to a database, so none counts lost writes.
 
@@ -9,7 +9,7 @@ use crate::world::Sight;
 /// A resource has recovered once it has been healthy for this long: a node's report may be slightly stale.
 const STEADY_MS: u64 = 1_000;
 
-/// The observed effect of one action on one resource.
+/// The observed effect of one FIS action's fault on one resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Finding {
     pub(crate) has_passed: bool,
@@ -28,7 +28,7 @@ pub(crate) struct Watch {
     last: Sight,
     last_ms: u64,
     without_writes_ms: u64,
-    /// Time in which polls failed.
+    /// The total time during which polls of the resource failed, so that its state is unknown.
     blind_ms: u64,
     waiting_writes_max: u64,
     fault_ended_ms: Option<u64>,

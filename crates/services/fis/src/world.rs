@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{Boxed, RegionName, ZoneName};
 use quorate_control::CatalogError;
 
-/// Why something could not be done or seen: whole sentences, which users read in an experiment's state.
+/// An error of injecting a fault or observing a resource. It consists of full sentences, which users read in an experiment's state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Trouble(pub String);
@@ -45,10 +45,10 @@ pub enum Fault {
     Isolation(Vec<RegionName>),
 }
 
-/// One action's claim on a fault. A fault that several actions share ends when the last one releases it.
+/// One FIS action's claim on a fault. A fault that several actions share ends when the last one releases it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hold {
-    /// Letters and digits, unique among all holds of all regions.
+    /// The alphanumeric id of this claim on a fault, unique across all regions.
     pub id: String,
     /// The fault.
     pub fault: Fault,
@@ -65,11 +65,11 @@ pub struct Sight {
     pub takes_writes: Option<bool>,
     /// Whether no reboot or failover is under way.
     pub is_settled: bool,
-    /// The copies that it should have.
+    /// The number of copies that the resource should have.
     pub copies: usize,
     /// The number of copies that run and are in sync.
     pub copies_ready: usize,
-    /// Of a global table: writes that another region has not confirmed.
+    /// For a global table: the number of writes that another region has not confirmed.
     pub waiting_writes: Option<u64>,
 }
 

@@ -32,7 +32,7 @@ pub struct Manifest {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct FileEntry {
     pub(super) path: String,
-    /// Indexes of `chunks`.
+    /// The file's chunks in order, as indexes into the manifest's `chunks`.
     pub(super) chunks: Vec<usize>,
 }
 
@@ -40,7 +40,7 @@ pub(super) struct FileEntry {
 pub(super) struct Chunk {
     pub(super) sum: [u8; 32],
     pub(super) bytes: u64,
-    /// An index of `packs`, and the offset in that pack.
+    /// The index of the pack (archive object) that holds the chunk. The next field is its offset there.
     pub(super) pack: usize,
     pub(super) at: u64,
     pub(super) stored_bytes: u64,
@@ -53,7 +53,7 @@ pub struct Pack {
     pub name: String,
     /// The object's size in the archive.
     pub bytes: u64,
-    /// When its snapshot was begun.
+    /// The start time of the snapshot that wrote this pack.
     pub made_at: UnixMillis,
 }
 

@@ -24,7 +24,7 @@ impl Image {
 /// One change of one item. An image that no consumer (stream or backup) requested is present, but empty.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
-    /// The earliest restore time that includes this change.
+    /// The change's timestamp: the earliest point in time whose restore includes it.
     pub stamp_ms: u64,
     pub(crate) key: Bytes,
     /// The item before, if there was one.

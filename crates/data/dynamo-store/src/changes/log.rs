@@ -45,7 +45,7 @@ pub struct Taps {
 /// Identifies a stream shard. A parent's id sorts before its children's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ShardId {
-    /// When it began.
+    /// When the stream shard was opened.
     pub opened_ms: u64,
     /// The partition that has its changes.
     pub partition: PartitionId,
@@ -60,7 +60,7 @@ pub struct Shard {
     pub tap: TapId,
     /// The shard's id.
     pub id: ShardId,
-    /// The shard that had its items before.
+    /// The parent shard, which covered this shard's items before it.
     pub parent: Option<ShardId>,
     /// The shard's first sequence number.
     pub first: Sequence,
@@ -86,7 +86,7 @@ pub struct ChangeLog {
 }
 
 impl ChangeLog {
-    /// Whether the partition ever had a change consumer. Otherwise nothing of this is stored.
+    /// Whether the partition ever had a change consumer. Otherwise its change log's metadata is not stored.
     #[must_use]
     pub fn is_used(&self) -> bool {
         self.taps.revision > 0

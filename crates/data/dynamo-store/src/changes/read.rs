@@ -34,7 +34,7 @@ pub struct Extent {
     pub range: HashRange,
     /// The metadata of its change log.
     pub log: ChangeLog,
-    /// No future change will have a timestamp below this. A prepared transaction holds it behind the change log's clock.
+    /// No future change will have a timestamp below this. A prepared transaction keeps it behind the change log's clock.
     pub settled_ms: u64,
     /// The number of queued GSI updates that are not yet acknowledged.
     pub outbox: u64,

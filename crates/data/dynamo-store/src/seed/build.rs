@@ -69,8 +69,8 @@ impl Unsorted {
     }
 }
 
-/// The sorted rows (seeds) for bulk loading a table. Its own partitions are read first, then each global index by its number; all
-/// by rising positions.
+/// The sorted rows (seeds) for bulk loading a table. The table's partitions must be read first, then each GSI's in index number
+/// order, all by ascending hash position.
 pub struct Seeds {
     folder: PathBuf,
     items: Sorted,
@@ -92,7 +92,7 @@ impl Seeds {
         }
     }
 
-    /// About the size of the table, or of a global index once the table has been read.
+    /// The approximate size of the table, or of a GSI. A GSI's size is known only after the table has been read.
     #[must_use]
     pub fn bytes(&self, index: Option<u16>) -> u64 {
         self.bytes.get(&index).copied().unwrap_or(0)

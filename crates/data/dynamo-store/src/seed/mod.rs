@@ -1,4 +1,4 @@
-//! A **seed** is the state that a partition begins with: its rows in their order, written straight into the database's files.
+//! Bulk loading. A **seed** is a new partition's initial content: its sorted rows, written straight into the database's files.
 //!
 //! ```text
 //!   items in any order ── Unsorted ── sort ──▶ Seeds ── SeedPart, SeedPart, … ──▶ Store::plant, on each replica's node

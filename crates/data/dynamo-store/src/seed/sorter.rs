@@ -90,7 +90,7 @@ impl Sorted {
         self.firsts.is_empty()
     }
 
-    /// The next row, if its key is wanted.
+    /// Pops the next sorted row, if its key satisfies the predicate.
     pub(super) fn next_if(&mut self, wanted: impl Fn(&[u8]) -> bool) -> io::Result<Option<Row>> {
         let Some(mut row) = self.pop_if(wanted)? else {
             return Ok(None);

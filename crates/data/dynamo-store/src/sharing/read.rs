@@ -145,7 +145,7 @@ impl Partition {
         self.inner.state().head.sharing.clone()
     }
 
-    /// Whether writes and strong reads need a second region.
+    /// Whether the table has multi-region strong consistency, so that writes and strong reads need a second region.
     #[must_use]
     pub fn is_strong(&self) -> bool {
         self.inner.state().head.sharing.plan.is_strong

@@ -67,7 +67,8 @@ pub struct Sharing {
 }
 
 impl Sharing {
-    /// Whether the table was ever global. Otherwise nothing of this is stored, and writes get no conflict resolution timestamps.
+    /// Whether the table was ever global. Otherwise its replication state is not stored, and writes get no conflict resolution
+    /// timestamps.
     #[must_use]
     pub fn is_used(&self) -> bool {
         self.revision > 0

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::changes::Image;
 use crate::spec::ItemKey;
 
-/// Names one region's replica of a global table. A region that joins again has another one.
+/// The id of one region's replica of a global table. A region that rejoins gets a new id.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct MemberId(pub u64);
 
@@ -23,7 +23,7 @@ impl Time {
     }
 }
 
-/// When and where an item was written. An item from before its table was global has the lowest.
+/// A write's timestamp and region, which order versions. An item written before its table became global has the lowest.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Stamp {
     /// The hybrid clock time of the write.
@@ -105,7 +105,7 @@ pub(super) struct Vote {
 /// A snapshot of one item's Paxos state in strong mode.
 #[derive(Debug, Clone)]
 pub struct Register {
-    /// No lower ballot is accepted.
+    /// The highest Paxos ballot promised. No lower one is accepted.
     pub promised: Ballot,
     /// The version of the highest ballot that was accepted or is known to be chosen.
     pub accepted: Version,

@@ -1,4 +1,4 @@
-//! A table with every kind of index, and the short ways to write to it.
+//! The test fixture: a table with every kind of index, and helpers that write to it.
 
 use quorate_dynamo_lang::json::read_item;
 pub(crate) use quorate_dynamo_lang::{

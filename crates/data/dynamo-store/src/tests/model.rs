@@ -17,7 +17,7 @@ enum Step {
     Transaction(bool, Vec<(i64, Item)>),
 }
 
-/// Attributes besides the key.
+/// Generates random non-key attributes for an item.
 fn rest() -> impl Strategy<Value = Item> {
     let number = |n: i128| AttributeValue::N(Number::from_parts(n, 0).unwrap());
     let text = |n: u8| AttributeValue::S("abc"[..usize::from(n)].to_owned());

@@ -101,7 +101,7 @@ fn an_item_is_at_most_400_kilobytes() {
             condition: None,
         }
     };
-    // Name and value of both keys, and the name of `x`.
+    // The item's overhead: the names and values of both key attributes, and the name of `x`.
     let rest = 3 + 4 + 1;
     write(&partition, &sized(409_600 - rest));
     assert_eq!(
@@ -159,7 +159,7 @@ fn index_writes_are_charged_by_what_changes() {
         ))
     };
     assert_eq!(units(&with(1, "")), [(false, 1), (true, 1)]);
-    // `z` is in the global index only, which has two KB of it.
+    // Only the GSI projects `z`, and its row then takes two write units.
     let z = format!(r#","z":{{"S":"{big}"}}"#);
     assert_eq!(units(&with(1, &z)), [(false, 2)]);
     assert_eq!(units(&with(2, &z)), [(false, 4), (true, 2)]);

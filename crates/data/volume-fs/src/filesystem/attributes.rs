@@ -93,7 +93,7 @@ impl State {
                 old.min(size.next_multiple_of(self.page_bytes)),
             )?;
         }
-        // Pages behind the end, which `fallocate` may have made, go too.
+        // Also free the pages beyond the file's end, which `fallocate` may have allocated.
         self.unmap(unit, ino, size.div_ceil(self.page_bytes), u64::MAX)?;
         let row = &mut self.inode_mut(ino)?.attributes;
         row.size = size;

@@ -174,7 +174,7 @@ fn found(state: Option<State>) -> Result<State, FsError> {
     state.ok_or_else(|| FsError::Corrupt("the volume was never formatted".to_owned()))
 }
 
-/// Lists orphaned inodes: those without a name that nobody has open.
+/// Lists the orphaned inodes: those that have no name and are not open.
 fn without_user(state: &State) -> Vec<u64> {
     let gone = |ino: &u64| {
         let inode = &state.inodes[ino];
@@ -200,7 +200,8 @@ impl Shared {
         }
     }
 
-    /// Runs an operation that writes. When it fails after it has changed something, the state is read anew.
+    /// Runs a file system operation that writes. If it fails after changing the in-memory state, that state is reloaded from the
+    /// volume.
     pub(crate) fn change<T>(
         &self,
         act: impl FnOnce(&mut State, &mut Unit, i64) -> Result<T, FsError>,
@@ -364,7 +365,7 @@ impl Shared {
 }
 
 impl State {
-    /// Carries over the memory-only fields from the previous state.
+    /// Carries the memory-only fields over from the file system's state before a reload.
     pub(crate) fn take_over(&mut self, old: &mut State) {
         self.next_ino = old.next_ino.max(self.next_ino);
         self.next_cookie = self.next_cookie.max(old.next_cookie);

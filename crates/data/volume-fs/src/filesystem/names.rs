@@ -26,11 +26,11 @@ pub struct Owner {
 /// The behaviour of a rename when the target name exists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RenameHow {
-    /// Replaces what was there.
+    /// Replaces the existing target.
     Replace,
-    /// Fails.
+    /// Fails if the target exists.
     NoReplace,
-    /// Exchanges the two.
+    /// Atomically exchanges source and target.
     Exchange,
 }
 

@@ -10,13 +10,13 @@ use crate::unit::Unit;
 /// The mode of `fallocate`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AllocateHow {
-    /// Give pages to the range; the file grows to its end.
+    /// Allocates pages for the range, and extends the file to the range's end.
     Grow,
-    /// Give pages to the range; the file keeps its length.
+    /// Allocates pages for the range, and keeps the file's length.
     KeepSize,
-    /// Take the range's pages away; it reads as zeros.
+    /// Frees the range's pages, so that it reads as zeros.
     PunchHole,
-    /// Have the range read as zeros, with pages. The file grows to its end when `grow` is set.
+    /// Zeroes the range and allocates its pages. With `grow`, extends the file to the range's end.
     ZeroRange {
         /// Whether the file grows.
         grow: bool,
@@ -26,9 +26,9 @@ pub enum AllocateHow {
 /// The target of a seek: data or a hole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Seek {
-    /// A block with a page.
+    /// The next file block that has a page (`SEEK_DATA`).
     Data,
-    /// A block without one; the file's end counts as one.
+    /// The next file block without a page (`SEEK_HOLE`). The file's end counts as one.
     Hole,
 }
 

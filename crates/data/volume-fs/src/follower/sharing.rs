@@ -24,9 +24,9 @@ pub struct Sharing {
 pub enum FileKind {
     /// The engine's log. A reader only writes what the volume already has.
     Log,
-    /// The volume's page has the same version or a later one.
+    /// A reader's page is redundant once the volume's page has the same version (page LSN) or a later one.
     Versioned,
-    /// The volume's page has the same bytes.
+    /// A reader's page is redundant once the volume's page has the same bytes.
     Plain,
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 pub struct MountOptions {
     /// The source name that `mount` shows, followed by a number. Characters other than letters, digits and `-._/` become `-`.
     pub name: String,
-    /// Threads that answer the kernel: as many operations, syncs among them, are under way at once.
+    /// The number of FUSE worker threads, and so of concurrent operations, including syncs.
     pub threads: usize,
     /// How long the kernel may go on using names and attributes. The file system is their only writer.
     pub cached_for: Duration,

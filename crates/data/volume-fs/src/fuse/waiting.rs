@@ -1,5 +1,5 @@
-//! Requests that wait for the volume must not take all threads that answer the kernel: the rest of a `write()` that began would come too
-//! late, and a page be torn.
+//! Keeps requests that block on the volume from occupying all FUSE worker threads. Otherwise the rest of a split `write()` could
+//! arrive too late, and a page be torn.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -71,7 +71,7 @@ impl MemoryPages {
         usize::try_from(self.lock().synced).expect("units are in memory")
     }
 
-    /// Bytes that were written, those of page writes alone.
+    /// The total bytes of all page writes so far. Discards count as zero.
     #[must_use]
     pub fn bytes_written(&self) -> usize {
         let inner = self.lock();
@@ -113,7 +113,7 @@ impl MemoryPages {
         }
     }
 
-    /// Has every write and sync fail from here on, or succeed again.
+    /// Injects a fault: every write and sync fails with this error from here on. None ends the fault.
     pub fn refuse(&self, refusal: Option<PagesError>) {
         self.lock().refusal = refusal;
         self.point_set.notify_all();

@@ -1,4 +1,4 @@
-//! Making and removing segments as a layout places them on this node.
+//! Creates and removes this node's segments to match a volume's layout.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,8 +21,8 @@ pub enum Birth {
 }
 
 impl SegmentHost {
-    /// Whether `arrange` would remove a segment. The layout has to be the newest then: an old one does not list copies that were
-    /// made since.
+    /// Whether applying this layout (`arrange`) would remove a segment from this node. If so, the caller must use the newest
+    /// layout: an old one omits copies that were created since.
     #[must_use]
     pub fn removes_some(&self, layout: &Layout) -> bool {
         let segments = self.store.segments();

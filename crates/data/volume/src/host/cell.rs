@@ -39,9 +39,9 @@ pub(super) struct CellState {
     pub(super) pinned_until: Option<Instant>,
     /// Pages copied so far, while the segment is rebuilt from a peer.
     pub(super) filling: Option<u64>,
-    /// Whether records are being pulled.
+    /// Whether the segment is fetching missing records from its peers.
     pub(super) pulling: bool,
-    /// The peer that is asked next.
+    /// The index of the peer from which the segment next fetches missing records.
     pub(super) next_peer: usize,
     /// The failure that keeps the segment from accepting writes and serving reads.
     pub(super) trouble: Option<String>,

@@ -15,9 +15,9 @@ use crate::store::{Keep, StoreError};
 const POLL_EVERY: Duration = Duration::from_secs(1);
 /// Bytes of a segment's records that trigger coalescing.
 const COALESCE_BYTES: u64 = 16 << 20;
-/// Polls after which a segment's records are coalesced, however few they are.
+/// The number of background loop ticks after which a segment's records are coalesced into pages, however few they are.
 const POLLS_UNTIL_ALL: u64 = 60;
-/// Polls between the coalescing of two copies of a group.
+/// The offset between the coalescing schedules of a protection group's copies, in ticks of the background loop.
 const TURNS_APART: u64 = 10;
 /// Pages scrubbed for corruption in each poll.
 const SCRUBBED_PAGES: usize = 64;
@@ -69,7 +69,7 @@ impl SegmentHost {
         }
     }
 
-    /// Gives back the space of old log, of dropped segments and of versions that are gone.
+    /// Reclaims the disk space of old log files, dropped segments and obsolete page versions.
     async fn reclaim(&self, time: Duration) {
         let store = self.store.clone();
         let reclaimed = tokio::task::spawn_blocking(move || {

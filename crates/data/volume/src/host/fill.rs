@@ -14,7 +14,7 @@ use crate::protocol::{Complete, CutHistory, Lsn, PageId, PagesDuty, Pull, Segmen
 
 /// Longest wait for a peer's answer.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// Bytes of pages in one answer.
+/// Maximum bytes of pages in one response to a peer that is rebuilding its segment.
 const COPIED_BYTES_MAX: usize = 4 << 20;
 
 impl SegmentHost {
@@ -168,7 +168,7 @@ impl SegmentHost {
         self.store.synced(handed).await.map_err(|e| disk(&e))
     }
 
-    /// Gives a peer some pages.
+    /// Handles a peer's request to copy a batch of this segment's pages.
     pub(super) async fn give_pages(self: Arc<Self>, from: CopyFrom) -> Result<Copied, String> {
         Ok(self.pages_for(from).await)
     }

@@ -194,7 +194,7 @@ impl SegmentHost {
         self.store.synced(position).await.map_err(|e| disk(&e))
     }
 
-    /// The next records of the source up to `tail`.
+    /// Reads the next batch of log records from a clone's source segment, up to the LSN `tail`.
     async fn records_of(
         &self,
         source: &SegmentId,

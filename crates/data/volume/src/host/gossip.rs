@@ -20,7 +20,7 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 /// The short timeout of the first attempt to pull records. A failover waits for these pulls, so an unreachable peer must not
 /// delay asking the next.
 const FIRST_TIMEOUT: Duration = Duration::from_millis(500);
-/// Bytes of records in one answer.
+/// Maximum bytes of records in one gossip response.
 const PULLED_BYTES_MAX: usize = 4 << 20;
 
 impl SegmentHost {

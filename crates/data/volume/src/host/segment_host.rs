@@ -40,7 +40,7 @@ pub struct SegmentHost {
     pub(super) holds: Holds,
     /// Segments that were created on this node, but whose data is missing.
     pub(super) lost: Mutex<BTreeSet<SegmentId>>,
-    /// Notified when a segment lacks records.
+    /// Wakes the gossip task when a segment is missing records.
     pub(super) lacking: Notify,
 }
 
@@ -243,7 +243,7 @@ impl SegmentHost {
         })
     }
 
-    /// Waits until log or pages have failed; why. The node should end then.
+    /// Waits until the segment store has failed, and returns the reason. The node should then exit.
     pub async fn stopped(&self) -> String {
         self.store.stopped().await.to_string()
     }

@@ -82,13 +82,13 @@ impl<W: Write> PartWriter<W> {
         Ok(())
     }
 
-    /// Pages so far.
+    /// The number of pages written to the file so far.
     #[must_use]
     pub fn pages(&self) -> u64 {
         self.pages
     }
 
-    /// Bytes so far.
+    /// The number of bytes written to the file so far.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes

@@ -1,10 +1,10 @@
-//! Sets of pages, as runs.
+//! Sets of page ids, stored as contiguous ranges (runs).
 
 use serde::{Deserialize, Serialize};
 
 use crate::protocol::PageId;
 
-/// Ascending runs that do not overlap: the first page of each, and how many.
+/// A set of page ids as ascending, disjoint ranges: each range's first page and length.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PageRuns(pub(crate) Vec<(PageId, u64)>);
 

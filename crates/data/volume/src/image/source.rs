@@ -20,12 +20,12 @@ pub struct PageSource {
     pages: u64,
     pages_read: u64,
     listed: PageRuns,
-    /// Whether its pages replace those of an earlier copy, so that zeros count too.
+    /// Whether this copy is incremental. It then includes all-zero pages, which must overwrite an earlier copy's.
     is_incremental: bool,
 }
 
 impl PageSource {
-    /// Finds out which pages there are.
+    /// Lists the view's pages, to start a full copy.
     ///
     /// # Errors
     /// When the segments of some group do not answer.
@@ -50,7 +50,7 @@ impl PageSource {
         ))
     }
 
-    /// Only the pages that may differ from an earlier copy of the same volume, which was as of `since` and had `listed`.
+    /// Starts an incremental copy: only the pages that may differ from an earlier copy, taken at `since` with the pages `listed`.
     ///
     /// # Errors
     /// When no segment of a group tells its changes.
@@ -83,13 +83,13 @@ impl PageSource {
         }
     }
 
-    /// All pages of the read view that may be something else than zeros.
+    /// All pages of the read view that may be non-zero.
     #[must_use]
     pub fn listed(&self) -> &PageRuns {
         &self.listed
     }
 
-    /// How many pages were found at the beginning; some may turn out to be zeros.
+    /// The number of pages listed when the copy began. Some may turn out to be all zeros.
     #[must_use]
     pub fn pages(&self) -> u64 {
         self.pages
@@ -114,7 +114,7 @@ impl PageSource {
         self.runs = runs.collect();
     }
 
-    /// The next pages, ascending, whole, or none at the end. A full copy leaves out those of zeros.
+    /// Reads the next batch of pages, ascending and at full length; none at the end. A full copy omits all-zero pages.
     ///
     /// # Errors
     /// When they cannot be read.

@@ -13,7 +13,7 @@ macro_rules! number {
         pub struct $name(pub $inner);
 
         impl $name {
-            /// The one after this.
+            /// The next value in sequence.
             #[must_use]
             pub fn next(self) -> $name {
                 $name(self.0 + 1)

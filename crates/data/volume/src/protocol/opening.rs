@@ -30,7 +30,7 @@ pub enum Wanted {
 struct Group {
     membership: Membership,
     sealed: BTreeMap<u32, Sealed>,
-    /// Segments that may lack what they once acknowledged.
+    /// The copies that may have lost records which they had acknowledged.
     unverified: BTreeSet<u32>,
     tail: Lsn,
     reached: BTreeMap<u32, Lsn>,
@@ -250,10 +250,10 @@ impl Opening {
 
 /// Derives the volume's state from the responses of at least a read quorum of each group.
 ///
-/// All responses must come from copies that were queried when the highest VDL among them was complete already: else a group may
-/// lack what another one knows of. Copies that are sealed cannot complete anything for an older writer, so a recovery has that. A
-/// reader, which does not seal segments, asks again until a whole round tells of no higher VDL than the round before; and the
-/// group's membership must still be the same in the catalog afterwards.
+/// The highest VDL in the responses must have been durable before any of the copies was queried. Otherwise one group's responses
+/// may lack records that another group reports as durable. A recovery meets this condition, because sealed copies acknowledge
+/// nothing more for an older writer. A reader does not seal: it repeats the queries until the highest VDL stops rising, and must
+/// then check that each group's membership in the catalog is unchanged.
 #[must_use]
 pub fn find(answers: &BTreeMap<GroupIndex, Vec<&Sealed>>) -> Found {
     let all = || answers.values().flatten();

@@ -49,7 +49,7 @@ impl Membership {
         self.sets.iter().flatten().copied().collect()
     }
 
-    /// Whether a copy stays, however a replacement ends.
+    /// Whether a copy remains a member, whether the replacement in progress is completed or rolled back.
     #[must_use]
     pub fn keeps(&self, copy: u32) -> bool {
         self.sets.iter().all(|set| set.contains(&copy))

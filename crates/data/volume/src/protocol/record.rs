@@ -35,7 +35,7 @@ pub struct RecordHeader {
 /// A record's change to its page.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
-    /// Nothing: it only marks a consistency point.
+    /// No change to the page: the record only marks a consistency point.
     Mark,
     /// Replaces some bytes.
     Spans(Vec<Span>),
@@ -59,7 +59,7 @@ pub struct Span {
 }
 
 impl Change {
-    /// Does to `page` what the record says. False when a span does not lie within the page: the record is damaged.
+    /// Applies the change to `page`. False if a span lies outside the page, which means that the record is corrupt.
     #[must_use]
     pub fn apply(&self, page: &mut BytesMut) -> bool {
         match self {

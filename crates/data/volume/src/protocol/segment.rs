@@ -52,7 +52,7 @@ pub struct Segment {
     /// The records received after a gap, keyed by their predecessor's LSN.
     beyond: BTreeMap<Lsn, Lsn>,
     scl: Lsn,
-    /// How far the group's log is known to reach.
+    /// The highest LSN that the protection group's log is known to contain.
     tail: Lsn,
 }
 
@@ -97,7 +97,7 @@ impl Segment {
         self.state.complete
     }
 
-    /// Whether records are known to exist that are missing here.
+    /// Whether this segment knows that it is missing log records.
     #[must_use]
     pub fn lacks_records(&self) -> bool {
         self.scl < self.tail || !self.beyond.is_empty()
@@ -185,7 +185,7 @@ impl Segment {
         last.map_or(self.base, |(lsn, _)| *lsn)
     }
 
-    /// The group's last record at or below an LSN that is complete; none when that is not known here, or not any more.
+    /// The protection group's last record at or below the durable LSN `lsn`; none if this segment cannot tell.
     #[must_use]
     pub fn tail_at(&self, lsn: Lsn) -> Option<Lsn> {
         if lsn > self.state.complete.vdl || self.scl < self.state.complete.tail {
@@ -253,7 +253,7 @@ impl Segment {
         self.relink();
     }
 
-    /// Forgets records that turned out to be damaged: everything above `sound`.
+    /// Drops the records above `sound`, the last intact LSN, after corruption was found.
     pub fn forget_above(&mut self, sound: Lsn) {
         self.held.split_off(&sound.next());
         self.relink();

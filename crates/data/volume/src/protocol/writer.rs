@@ -13,7 +13,7 @@ use super::{
     CutHistory, GroupIndex, GroupSizes, Lsn, Membership, PageId, RecordHeader, VolumeEpoch,
 };
 
-/// How many records may wait to become complete: back-pressure on whoever writes (SIGMOD 2017, section 4.2.1).
+/// The most LSNs that may be allocated above the durable LSN (VDL), as back-pressure on writes (SIGMOD 2017, section 4.2.1).
 pub const LSN_ALLOCATION_LIMIT: u64 = 1_000_000;
 
 /// One protection group as its writer sees it.
@@ -28,7 +28,7 @@ struct Group {
     complete: Lsn,
     /// The group's last record at or below the volume's durable LSN (VDL).
     tail: Lsn,
-    /// Records above `tail`.
+    /// The LSNs of the protection group's records that are above the volume's durable LSN (VDL).
     above_tail: VecDeque<Lsn>,
 }
 
@@ -133,7 +133,7 @@ impl Writer {
         self.vcl
     }
 
-    /// The last record; before the first one of this writer, what its recovery kept.
+    /// The last LSN allocated. Until this writer allocates one, it is the last LSN that its recovery kept.
     #[must_use]
     pub fn last(&self) -> Lsn {
         self.last
@@ -151,7 +151,7 @@ impl Writer {
         self.sizes.group_of(page)
     }
 
-    /// Takes the sizes of groups that are about to be added.
+    /// Updates the protection group sizes, before new groups are added.
     pub fn set_sizes(&mut self, sizes: GroupSizes) {
         self.sizes = sizes;
     }
@@ -162,8 +162,8 @@ impl Writer {
         self.groups.contains_key(&group)
     }
 
-    /// How many more records may be handed out before VDL has to rise. One more is kept for a consistency point: without it
-    /// VDL could not rise.
+    /// How many more LSNs may be allocated before the durable LSN (VDL) must advance. One is reserved for a consistency point,
+    /// without which the VDL could not advance.
     #[must_use]
     pub fn space(&self) -> usize {
         (LSN_ALLOCATION_LIMIT as usize - 1).saturating_sub(self.above_vdl())
@@ -241,8 +241,8 @@ impl Writer {
         self.recount(index)
     }
 
-    /// Adds a group without records: the volume grows. Only when the catalog, in the same answer, still has this writer's epoch
-    /// as the last one: the group's segments have promised nothing, and a writer that was replaced could write there.
+    /// Adds an empty protection group as the volume grows. The catalog response that lists the group must also show this writer's
+    /// epoch as the latest: the new segments are not fenced yet, so a deposed writer could write to them.
     pub fn add_group(&mut self, index: GroupIndex, membership: Membership) {
         self.groups.entry(index).or_insert(Group {
             membership,

@@ -16,7 +16,7 @@ use crate::redo::walk::{Step, Walk};
 
 /// Longest wait for one segment's answer.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// Bytes of records that are given out at once.
+/// Maximum bytes of log records that one read of the redo log returns.
 const GIVEN_BYTES_MAX: usize = 4 << 20;
 
 /// Why the log cannot be read on.
@@ -57,8 +57,8 @@ pub struct Complete {
 }
 
 impl RedoSource {
-    /// `own` is the node that reads: segments on it, then in its zone, are asked first. `id` names who reads among all that
-    /// read the volume.
+    /// Creates a log reader on the node `own`, which prefers segments on that node, then in its zone. `id` must be unique among the
+    /// volume's readers.
     #[must_use]
     pub fn new(caller: Arc<Caller>, layout: Layout, own: NodeId, id: u64) -> RedoSource {
         let finder = Finder::new(caller, layout, id);
@@ -83,10 +83,10 @@ impl RedoSource {
         self.finder.hold(None, &BTreeSet::new()).await;
     }
 
-    /// Asks how far the log is complete.
+    /// Queries the segments for the volume's durable LSN (VDL).
     ///
     /// # Errors
-    /// `Unavailable` when some group has no segment that answers and has all that it was told to be complete.
+    /// `Unavailable` if some group has no responding segment with all records up to the last VDL that it learned.
     pub async fn complete(&self) -> Result<Complete, ReadError> {
         let statuses = self.finder.statuses().await;
         let mut known: BTreeMap<GroupIndex, Lsn> = BTreeMap::new();
@@ -128,8 +128,8 @@ impl RedoSource {
         })
     }
 
-    /// Begins to read what follows an LSN, up to what is complete. The timestamps are the segments'. Where they have forgotten
-    /// the last one, it is `now`.
+    /// Starts reading the log after `after`, up to the durable LSN in `complete`. The segments supply the timestamps; `now` stands
+    /// in if they lack the final one.
     pub async fn read<'a>(
         &'a self,
         complete: &'a Complete,
@@ -257,7 +257,7 @@ impl RedoReading<'_> {
         Ok(())
     }
 
-    /// Whether records of the group came.
+    /// Fetches a protection group's next records from one of its segments. Returns whether any arrived.
     async fn ask_group(
         &mut self,
         group: GroupIndex,

@@ -36,7 +36,7 @@ impl RecordCache {
         }
     }
 
-    /// Counts a record that its segment has in memory.
+    /// Registers a log record in the memory cache, for size accounting and later eviction.
     pub(super) fn hold(&self, segment: Weak<Segment>, lsn: Lsn, position: u64, payload: usize) {
         let bytes = payload as u64 + RECORD_OVERHEAD_BYTES;
         let mut line = self.line.lock().unwrap_or_else(PoisonError::into_inner);
@@ -49,7 +49,7 @@ impl RecordCache {
         });
     }
 
-    /// Evicts the oldest records above the bound that stand before `written` in the log.
+    /// Evicts the oldest cached records while the cache is over its limit. Only those before the log position `written` may go.
     pub(super) fn shrink(&self, written: u64) {
         loop {
             let mut line = self.line.lock().unwrap_or_else(PoisonError::into_inner);

@@ -23,7 +23,7 @@ const YIELDING_PAGES_MAX: usize = 128;
 /// Old versions that are removed with one batch, at most.
 const REMOVED_ROWS_MAX: usize = 128;
 
-/// A batch for one segment, and how the bytes that are stored change with it.
+/// A batch of page changes for one segment, with the bytes that it adds and removes.
 pub(super) struct PageBatch<'a> {
     pub(super) segment: &'a Segment,
     pub(super) batch: Batch,
@@ -32,9 +32,9 @@ pub(super) struct PageBatch<'a> {
 }
 
 impl SegmentStore {
-    /// Applies the segment's records at or below `up_to` to its pages, and keeps old versions so that pages can be read at
-    /// each LSN from `keep.from` on, and at those of `keep.points` that can be read before. The caller sees to it that the segment has all its records up to there and that none
-    /// of them can become void. Then log files that nothing needs any more are removed, see [`SegmentStore::truncate_log`].
+    /// Applies the segment's records at or below `up_to` to its pages. Pages stay readable at each LSN from `keep.from` on, and at
+    /// those of `keep.points` that were readable before. The caller must ensure that the segment has all records up to `up_to`, and
+    /// that no recovery can truncate them. Obsolete log files are then removed, see [`SegmentStore::truncate_log`].
     /// Returns the last record that is coalesced. Blocks on disks; one call for a segment runs at a time.
     ///
     /// # Errors
@@ -78,7 +78,7 @@ impl SegmentStore {
         Ok(segment.index().coalesced_to)
     }
 
-    /// Applies some records; false when there were none.
+    /// Applies one batch of log records, up to `target`, to the segment's pages. False if none were left.
     fn coalesce_chunk(
         &self,
         segment: &Arc<Segment>,
@@ -286,7 +286,7 @@ fn result_of(
     Ok(Compressed::of(without_zeros(&image)))
 }
 
-/// The next records to be applied.
+/// The next batch of log records to apply to pages: up to the LSN `target`, and touching at most `pages_max` pages.
 fn chunk_of(segment: &Segment, target: Lsn, pages_max: usize) -> Vec<Slot> {
     let index = segment.index();
     let mut bytes = 0;

@@ -95,7 +95,7 @@ pub(super) enum Kind {
     Record = 3,
     Discard = 4,
     Drop = 5,
-    /// Damage that was found at a start.
+    /// A frame that records corruption found at startup.
     Damage = 6,
     /// Marks the position at which a segment's log restarts. Its earlier frames are skipped.
     Restart = 7,

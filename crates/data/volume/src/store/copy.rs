@@ -274,8 +274,8 @@ impl SegmentStore {
         self.empty_layers(&segment, self.inner.pages.batch())
     }
 
-    /// Reads up to `pages_max` pages from `from` on, all their versions, and says which are damaged, and where to go on; none
-    /// at the end. Blocks on disks.
+    /// Verifies all versions of up to `pages_max` pages, starting at `from`. Returns the corrupt ones, and the page to resume at.
+    /// Blocks on disks.
     ///
     /// # Errors
     /// When the segment is unknown or the store has stopped.

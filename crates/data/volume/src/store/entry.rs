@@ -29,13 +29,13 @@ pub enum Entry {
         /// Opaque to the store.
         bytes: Bytes,
     },
-    /// Records that were appended before this, lie above `above` and are of an epoch below `below_epoch` are void.
+    /// Log truncation: invalidates the previously appended records with an LSN above `above` and an epoch below `below_epoch`.
     Discard {
         /// The segment's id.
         segment: SegmentId,
-        /// The highest LSN that stays; not below what is coalesced.
+        /// Records at or below this LSN survive the truncation. It must not be below the coalesced LSN.
         above: Lsn,
-        /// The lowest epoch that stays.
+        /// Records of this epoch or a later one survive the truncation.
         below_epoch: VolumeEpoch,
     },
     /// Deletes the segment with all its data.
@@ -58,7 +58,7 @@ pub struct FoundSegment {
     pub page_bytes: u32,
     /// The last state that was appended.
     pub state: Option<Bytes>,
-    /// The last record that is coalesced into pages, or the base that was set: the next record's `previous` is this one.
+    /// The LSN up to which the pages are current, by coalescing or by a rebuild. The next record's `previous` equals it.
     pub coalesced_to: Lsn,
     /// The lowest LSN that can be read.
     pub oldest: Lsn,
@@ -71,7 +71,7 @@ pub struct FoundSegment {
 /// The data that a segment lost to corruption in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Damage {
-    /// The highest record that was appended before the damage. All that followed it in the log is dropped.
+    /// The highest LSN appended before the corruption. The segment's later log records are dropped.
     pub sound_to: Lsn,
     /// A [`Entry::Discard`] may be among what was lost: the surviving records may include truncated ones.
     pub discards_lost: bool,
@@ -97,7 +97,7 @@ pub struct Extent {
     pub oldest: Lsn,
     /// All records above this are in the log.
     pub records_above: Lsn,
-    /// The last record that is coalesced, or the base that was set.
+    /// The LSN up to which the pages are current, by coalescing or by a rebuild from a peer.
     pub coalesced_to: Lsn,
     /// The highest record that was appended, whether or not those below it are there.
     pub last: Lsn,

@@ -17,7 +17,7 @@ pub enum StoreError {
     /// The database of pages failed.
     #[error("page store: {0}")]
     Pages(#[from] fjall::Error),
-    /// Something on disk was written by a build that this one does not know.
+    /// A file or row on disk has a format version that this build does not know.
     #[error("{what} has version {version}, which this build does not read")]
     Version {
         /// Which file or row.
@@ -31,10 +31,10 @@ pub enum StoreError {
     /// The segment is there already.
     #[error("segment {0} is already on this node")]
     SegmentExists(SegmentId),
-    /// The entry contradicts what the store holds; nothing of its call was appended.
+    /// An appended entry contradicts the store's state. None of the entries in that `append` call was appended.
     #[error("entry refused: {0}")]
     Refused(&'static str),
-    /// More waits to be written than [`super::QUEUE_BYTES_MAX`]; nothing of the call was appended.
+    /// The write queue exceeds [`super::QUEUE_BYTES_MAX`]. None of the entries in that `append` call was appended.
     #[error("the log's disk is behind")]
     Overloaded,
     /// Versions below `oldest` are no longer kept.

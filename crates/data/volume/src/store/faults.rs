@@ -13,17 +13,17 @@ pub struct Faults {
 }
 
 impl Faults {
-    /// Has syncs of the log fail.
+    /// Injects a fault: makes the log's fsyncs fail.
     pub fn fail_syncs(&self) {
         self.syncs_fail.store(true, Ordering::SeqCst);
     }
 
-    /// Has writes of the log fail.
+    /// Injects a fault: makes the log's writes fail.
     pub fn fail_writes(&self) {
         self.writes_fail.store(true, Ordering::SeqCst);
     }
 
-    /// Has the next truncation end with an error before its step `step`, counted from 1.
+    /// Injects a fault: the next log truncation fails before its step number `step`, counted from 1.
     pub fn stop_truncation_at(&self, step: u32) {
         self.steps_left.store(step, Ordering::SeqCst);
     }

@@ -20,7 +20,7 @@ use super::segment_store::SegmentStore;
 enum Folded {
     /// The merge resumes at this page.
     To(PageId),
-    /// All of it.
+    /// The whole copy-on-write layer has been merged.
     All,
     /// The layer cannot be merged yet, because a reader may still need its older page versions.
     NotYet,

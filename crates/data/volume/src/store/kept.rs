@@ -1,4 +1,4 @@
-//! Which versions of pages are kept for whoever reads.
+//! The LSNs at which a segment's pages must stay readable.
 
 use crate::protocol::Lsn;
 
@@ -45,7 +45,7 @@ impl Kept {
         ended.copied().fold(before.oldest, Lsn::min)
     }
 
-    /// The lowest LSN that is read.
+    /// The lowest LSN at which the segment can still be read.
     pub(super) fn lowest(&self) -> Lsn {
         self.points.first().copied().unwrap_or(self.oldest)
     }

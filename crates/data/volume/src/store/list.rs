@@ -14,8 +14,8 @@ use super::segment_store::SegmentStore;
 type PagesListed = (Vec<PageId>, Option<PageId>);
 
 impl SegmentStore {
-    /// Pages from `from` on, ascending, up to `pages_max` of them, and where to go on; none at the end. All that are something
-    /// else than zeros as of `at` are among them; some that are zeros may be. Blocks on disks.
+    /// Lists up to `pages_max` pages from `from` on, ascending, and returns the page to resume at. The list includes every page
+    /// that is non-zero as of `at`, and may include all-zero ones. Blocks on disks.
     ///
     /// # Errors
     /// `TooOld` when versions that old are not kept; else when the segment is unknown or the store has stopped.

@@ -33,7 +33,7 @@ pub(super) struct Queue {
     buffer: Vec<u8>,
     /// The position of the buffer's first byte.
     base: u64,
-    /// The next segment's number.
+    /// The number that the next segment created in this store gets.
     pub(super) next_number: u32,
     stopping: bool,
     /// The number of [`Gathering`] guards, which delay the writer thread so that appends share one fsync.
@@ -50,7 +50,7 @@ impl Queue {
         self.buffer.len()
     }
 
-    /// Adds a frame; its position and length.
+    /// Queues a log frame, and returns its position and length.
     pub(super) fn push(
         &mut self,
         number: u32,
@@ -78,11 +78,11 @@ pub(super) struct Log {
     pub(super) files: LogFiles,
     pub(super) cache: RecordCache,
     pub(super) options: Options,
-    /// How many callers wait for background work.
+    /// The number of callers that wait for background work. That work is not throttled while there are any.
     pub(super) hurried: AtomicUsize,
 }
 
-/// The log's writer. It is stopped and waited for when this is dropped: what waits is written before.
+/// The log's writer thread. Dropping this writes the queued frames, and joins the thread.
 pub(super) struct RunningLog {
     pub(super) log: Arc<Log>,
     thread: Option<JoinHandle<()>>,
@@ -182,7 +182,7 @@ impl Log {
 pub(crate) struct Gathering<'a>(&'a Log);
 
 impl Gathering<'_> {
-    /// Writes and syncs on the calling thread, unless a batch is under way. Blocks.
+    /// Writes and syncs the queued log frames on the calling thread, unless another thread is writing. Blocks.
     pub(crate) fn write_here(&self) {
         if let Ok(mut writer) = self.0.writer.try_lock() {
             writer.write_waiting(self.0);
@@ -206,12 +206,12 @@ struct Writer {
     batch: Vec<u8>,
     file: Arc<File>,
     start: u64,
-    /// The file's length: what was written, then zeros.
+    /// The log file's length, including the preallocated zeros after the written data.
     zeroed_to: u64,
 }
 
 impl Writer {
-    /// Writes and syncs all that waits, as one batch.
+    /// Writes and syncs all queued log frames as one batch.
     fn write_waiting(&mut self, log: &Log) {
         self.batch.clear();
         let mut queue = log.queue();

@@ -14,14 +14,14 @@ pub const QUEUE_BYTES_MAX: usize = 256 << 20;
 pub struct Options {
     /// Encrypts records and pages.
     pub cipher: Cipher,
-    /// A log file that has more bytes takes no further batch.
+    /// The size above which a log file is closed to further batches.
     pub log_file_bytes: u64,
-    /// Bytes of log that stay although they could be removed: peers that were away for a while are served from them.
+    /// The minimum bytes of log to retain, even if obsolete, so that peers can catch up from it after an outage.
     pub log_bytes_kept: u64,
     /// Bytes of records that are kept in memory; others are read back from the log. Queued writes are in memory in any case, up
     /// to [`QUEUE_BYTES_MAX`].
     pub record_cache_bytes_max: u64,
-    /// A page file that has more bytes takes no further pages.
+    /// The size above which a page file is closed to further pages.
     pub page_file_bytes: u64,
     /// Memory for blocks of the index of pages.
     pub page_cache_bytes: u64,

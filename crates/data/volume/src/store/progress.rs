@@ -59,7 +59,7 @@ impl Progress {
         }
     }
 
-    /// Stops the store when `result` is a failure of a disk.
+    /// Passes `result` through, and stops the store for good if it is a disk error.
     pub(super) fn sound<T, E>(&self, result: Result<T, E>) -> Result<T, StoreError>
     where
         E: Into<StoreError>,

@@ -14,7 +14,7 @@ use super::page_store::{Version, with_zeros};
 use super::segment::{Segment, Slot};
 use super::segment_store::SegmentStore;
 
-/// How often a read begins anew because what it was about to read was moved.
+/// Maximum attempts at a read. It is retried if its data was moved concurrently.
 const READ_ATTEMPTS_MAX: usize = 16;
 
 impl SegmentStore {
@@ -77,9 +77,9 @@ impl SegmentStore {
         Ok(Some(image.freeze()))
     }
 
-    /// The records above `after`, by LSN: at least one when there is one, no further ones once `bytes_max` bytes are there.
-    /// Kept are all records that are not coalesced, and of the others those whose log files have not been removed
-    /// ([`super::Options::log_bytes_kept`]). Blocks on disks.
+    /// Reads about `bytes_max` bytes of the records above `after`, in LSN order, and at least one if any exists. Uncoalesced
+    /// records are always available, and coalesced ones until their log files are removed ([`super::Options::log_bytes_kept`]).
+    /// Blocks on disks.
     ///
     /// # Errors
     /// When a record is damaged, the segment is unknown or the store has stopped.
@@ -212,7 +212,7 @@ impl SegmentStore {
     }
 }
 
-/// Whether the segment is there and can be read at `at`.
+/// Checks that the segment has not been dropped, and still has the page versions for the LSN `at`.
 pub(super) fn check_age(segment: &Segment, at: Lsn) -> Result<(), StoreError> {
     let index = segment.index();
     if index.dropped {

@@ -39,7 +39,7 @@ pub(super) struct Building {
     /// The segment's id and page size; none until a frame with them is read.
     pub(super) identity: Option<(SegmentId, u32)>,
     pub(super) index: Index,
-    /// Damage in the log that was read.
+    /// The corruption that this replay found in the segment's log frames.
     pub(super) found: Option<Damage>,
 }
 
@@ -55,7 +55,7 @@ impl Building {
         found.state_lost |= state_lost;
     }
 
-    /// The damage that was found and that which was reported before.
+    /// The segment's total damage: that found in this replay, merged with that recorded in the log earlier.
     pub(super) fn damage(&self) -> Option<Damage> {
         let told = self.index.damage.map(|(damage, _)| damage);
         match (told, self.found) {

@@ -135,7 +135,7 @@ pub(super) struct Index {
     /// record.
     tails: BTreeMap<Lsn, Lsn>,
     pub(super) gone_to: Lsn,
-    /// Bytes of the frames above `coalesced_to`, and of those at or below.
+    /// Bytes of the log frames that are not yet coalesced into pages. The next field counts the coalesced ones.
     pub(super) waiting_bytes: u64,
     pub(super) kept_bytes: u64,
     pub(super) dropped: bool,
@@ -281,7 +281,7 @@ impl Index {
         self.kept.clone()
     }
 
-    /// The LSN from which on all can be read.
+    /// The LSN from which on the segment can be read at every LSN.
     pub(super) fn oldest(&self) -> Lsn {
         self.kept.oldest
     }
@@ -352,7 +352,7 @@ impl Index {
         last.unwrap_or_default().max(self.coalesced_to)
     }
 
-    /// The highest record at or below `lsn`, or what is coalesced.
+    /// The LSN of the last record at or below `lsn`, but at least the coalesced LSN.
     pub(super) fn last_up_to(&self, lsn: Lsn) -> Lsn {
         let last = self.records.range(..=lsn).next_back().map(|(lsn, _)| *lsn);
         last.unwrap_or_default().max(self.coalesced_to)

@@ -15,7 +15,8 @@ use super::segment::Segment;
 
 pub(super) type Registry = BTreeMap<SegmentId, Arc<Segment>>;
 
-/// The segments of one node. Cheap to clone; when the last clone goes, what waits is written and the log's writer ends.
+/// The store of one node's segments. It is cheap to clone. Dropping the last clone writes the queued entries, and stops the log's
+/// writer.
 #[derive(Clone)]
 pub struct SegmentStore {
     pub(super) inner: Arc<Inner>,
@@ -109,7 +110,7 @@ impl SegmentStore {
         self.log().progress.wait_blocking(position)
     }
 
-    /// Waits until the store has stopped, which may never happen; why it did. Its process should end then.
+    /// Waits until the store has stopped after a failure, and returns the reason. The process should then exit.
     pub async fn stopped(&self) -> Arc<str> {
         self.log().progress.wait_failed().await
     }

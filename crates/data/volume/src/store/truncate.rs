@@ -32,10 +32,10 @@ const SEGMENT_BYTES: u64 = 128;
 type Persisted = HashMap<u32, Lsn>;
 
 impl SegmentStore {
-    /// Removes log files from the oldest on, as long as the log has more bytes than [`super::Options::log_bytes_kept`] and than
-    /// three times what is needed of it, or is in too many small files. Records that are not coalesced and states in these files
-    /// are put into the log again before. Also frees the space of segments that were dropped. [`SegmentStore::coalesce`] calls
-    /// it; a node whose segments only take states calls it by itself now and then. Blocks on disks.
+    /// Removes the oldest log files while the log exceeds both [`super::Options::log_bytes_kept`] and three times its live data, or
+    /// has too many small files. Their uncoalesced records and state entries are first rewritten to the log's end. Also frees the
+    /// space of segments that were dropped. [`SegmentStore::coalesce`] calls it; a node whose segments only take states calls it by
+    /// itself now and then. Blocks on disks.
     ///
     /// # Errors
     /// `BadRecord` when a record that is needed is damaged: repair it. Else when the store has stopped.

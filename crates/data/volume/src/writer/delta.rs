@@ -6,7 +6,7 @@ use crate::protocol::{Change, Span, without_zeros};
 
 /// The granularity of the comparison of two pages, in bytes.
 const WORD: usize = 8;
-/// Bytes that are passed over at once while nothing differs.
+/// The size of the blocks in which unchanged bytes are skipped when two pages are compared.
 const BLOCK: usize = 16 * WORD;
 /// Changed spans at most this many words apart are merged, since a separate span would cost as many bytes.
 const JOINED_WORDS: usize = 2;

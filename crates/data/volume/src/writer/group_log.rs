@@ -28,7 +28,7 @@ impl GroupLog {
         self.records.push_back(record);
     }
 
-    /// Bytes that are kept.
+    /// Bytes of the buffered log records.
     pub(super) fn bytes(&self) -> usize {
         self.bytes
     }
@@ -40,7 +40,7 @@ impl GroupLog {
             .map_or(Lsn(0), |record| record.header.lsn)
     }
 
-    /// Records that follow this LSN, in their order, until there are enough bytes.
+    /// The buffered records after the LSN `sent`, in order, up to about `bytes_max` bytes.
     pub(super) fn after(&self, sent: Lsn, bytes_max: usize) -> Vec<Record> {
         let from = self.records.partition_point(|r| r.header.lsn <= sent);
         let mut bytes = 0;

@@ -32,7 +32,7 @@ pub(super) struct LaneSlot {
 }
 
 impl LaneSlot {
-    /// Whether a sync has gone to this node lately.
+    /// Whether a commit has tried this node's fast-path connection within this time.
     pub(super) fn was_wanted(&self, within: Duration) -> bool {
         self.wanted_at.is_some_and(|at| at.elapsed() < within)
     }

@@ -26,7 +26,7 @@ use crate::writer::lanes::{LaneSlot, Trip};
 const FLUSH_BYTES: usize = 256 << 10;
 /// Maximum pages whose changes are buffered before they become log records.
 const DEFERRED_PAGES_MAX: usize = 64;
-/// Bytes of records that may wait for a write quorum before whoever writes has to wait.
+/// Maximum bytes of records that await a write quorum. Beyond it, further writes block.
 const WAITING_BYTES_MAX: usize = 256 << 20;
 /// A placeholder LSN that pins a changed page in the cache until its change has a log record.
 const UNRECORDED: Lsn = Lsn(u64::MAX);
@@ -59,12 +59,12 @@ pub(super) struct Sender {
     pub(super) copies: Vec<u32>,
     pub(super) wakeup: Arc<Notify>,
     pub(super) task: AbortHandle,
-    /// Records up to here are to be sent at once.
+    /// The LSN up to which records must be sent to this node without delay.
     pub(super) due: Lsn,
     /// The LSN up to which records were sent, by this task or by the commit fast path.
     pub(super) sent: Lsn,
     pub(super) lane: LaneSlot,
-    /// The moving average of its calls' times.
+    /// The moving average of the append RPCs' latency to this node.
     pub(super) latency: Duration,
 }
 
@@ -191,8 +191,8 @@ impl Outgoing {
         header.lsn
     }
 
-    /// Sends everything to all nodes, except to those that have just had a sync: the next one takes the rest along, and would
-    /// otherwise have to wait for this batch.
+    /// Sends all pending records to the nodes that no commit has used recently. The others get them with the next commit, which
+    /// would otherwise have to wait for this batch.
     pub(super) fn flush_between_syncs(&mut self, within: Duration) {
         self.flush_to(|sender| !sender.lane.was_wanted(within));
     }

@@ -23,7 +23,7 @@ use crate::writer::volume::Shared;
 
 /// Maximum append RPCs in flight to one node for one group.
 const CALLS_MAX: usize = 6;
-/// Bytes of records in one call.
+/// Maximum bytes of records in one append RPC.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 /// The heartbeat interval when there are no records to send. A heartbeat announces the durable LSN, and returns the node's
 /// position.
@@ -130,7 +130,7 @@ impl Task {
         }
     }
 
-    /// Makes the next call resend from the copies' confirmed position.
+    /// Makes the next append RPC resend from the position that this node's copies have confirmed.
     fn rewind(&self) {
         let stand = self.stand();
         if let Some(sender) = self.shared.lock().sender(self.group, &self.place) {

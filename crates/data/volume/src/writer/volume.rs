@@ -30,14 +30,15 @@ use crate::writer::send;
 
 /// Longest that records wait to be sent to all nodes.
 const FLUSH_EVERY: Duration = Duration::from_millis(50);
-/// A quorum is late after so many times its usual time, but not before `LATE_MIN`. Then all nodes get the records.
+/// A write quorum counts as late after this multiple of its usual latency, and at least `LATE_MIN`. The records then go to all
+/// nodes.
 const LATE_FACTOR: u32 = 3;
 const LATE_MIN: Duration = Duration::from_millis(2);
 /// How long a write waits for the volume to grow.
 const GROW_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a sync waits before it logs the copies that it waits for.
 const TELL_AFTER: Duration = Duration::from_secs(5);
-/// Part of the last protection group that may be used before another one is asked for, in hundredths.
+/// The percentage of the last protection group that may be used before another group is requested.
 const GROW_AT_PERCENT: u64 = 75;
 
 /// The state that all parts of an open volume share.
@@ -51,7 +52,7 @@ pub(super) struct Shared {
     /// The number of protection groups requested from the layout's owner.
     wanted_groups: watch::Sender<u32>,
     ended: watch::Sender<bool>,
-    /// Payload bytes that nodes took, for each copy.
+    /// Payload bytes delivered to nodes, counted once for each copy.
     pub(super) sent_bytes: std::sync::atomic::AtomicU64,
 }
 
@@ -141,7 +142,7 @@ impl Volume {
         self.shared.ring();
     }
 
-    /// How many protection groups the volume needs: whoever keeps its layout adds them and calls `set_layout`.
+    /// Watches the number of protection groups that the volume needs. The layout's owner adds them, and calls `set_layout`.
     #[must_use]
     pub fn wanted_groups(&self) -> watch::Receiver<u32> {
         self.shared.wanted_groups.subscribe()

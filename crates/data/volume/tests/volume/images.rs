@@ -173,7 +173,7 @@ async fn a_copy_and_the_changes_after_it_give_the_later_view() {
             put(&writer, 7 * round + 3, b"written once");
         })
         .await;
-        // Discarded pages then leave no trace.
+        // Coalesce in every second round: discarded pages then leave no trace in the segments.
         if round % 2 == 0 {
             region.wait_for_all(volume.status().vdl).await;
             region.coalesce().await;

@@ -339,7 +339,8 @@ async fn a_lost_segment_is_replaced_while_writes_go_on() {
     .await;
 }
 
-/// A node that has just started sees the catalog's past first: before it removes anything, it asks for the newest record.
+/// A restarted node first sees an outdated catalog. It must detect that a layout would remove segments, and fetch the newest one
+/// first.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_old_layout_is_known_by_what_it_would_remove() {
     let mut region = Region::start().await;

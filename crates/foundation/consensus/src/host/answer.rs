@@ -297,7 +297,7 @@ impl Cell {
         let give_way = post.ask(self.id, Ask::Yield(self.hub.own.clone()));
         match tokio::time::timeout(ASIDE, give_way).await {
             Ok(Ok(Answer::Vote(answer))) => answer.vote_granted,
-            // A leader that does not answer is deposed all the same.
+            // If the leader does not answer, campaign anyway.
             _ => true,
         }
     }

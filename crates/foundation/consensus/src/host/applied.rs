@@ -29,7 +29,7 @@ use crate::host::types::{
 };
 use crate::types::Voter;
 
-/// The state machine's last applied log id and membership, which it stores as opaque bytes.
+/// The state machine's applied position (its mark): the last applied log id and membership, which it stores as opaque bytes.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Mark {
     pub(crate) last: Option<LogId>,

@@ -217,7 +217,7 @@ impl Cell {
         server.state == ServerState::Leader && server.vote.leader_id == leader
     }
 
-    /// Stops leading for a while, in favour of another voter, or for good when there is none.
+    /// Suspends this replica's leadership while it is transferred to `to`. Without a successor it steps down for good.
     pub(crate) fn give_way(&self, to: Option<Voter>) {
         let until = match to {
             Some(_) => BootTime::now() + YIELD_TIME,

@@ -20,8 +20,8 @@ pub(crate) const CONFIRM_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// Longest wait for a peer's answer to appended entries.
 pub(crate) const APPEND_TIMEOUT_MS: u64 = 3_000;
-/// Longest wait for a vote, which has to reach two disks. Openraft also refuses votes for one millisecond more than
-/// this after each append, so it is well below the silence after which voters ask.
+/// The timeout of a vote request, which needs two fsyncs. After each append, openraft also refuses votes for this long plus one
+/// millisecond, so it must be well below the election timeout.
 pub(crate) const VOTE_TIMEOUT_MS: u64 = 500;
 /// Longest time that a peer works on one message of a batch: it must not hold up the others. A slower message is retried, and has
 /// finished by then.
@@ -135,6 +135,6 @@ pub struct Origin {
     pub voters: Vec<Voter>,
     /// The voter that starts the first election at once.
     pub preferred_leader: VoterId,
-    /// Whether the group is known to have had a leader. A voter without a log then lacks what another one has.
+    /// Whether the group is known to have had a leader. If so, a voter with an empty log must not treat the group as new.
     pub has_served: bool,
 }

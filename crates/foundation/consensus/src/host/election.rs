@@ -33,7 +33,7 @@ pub(crate) struct Patience {
     pub(crate) restart: Duration,
 }
 
-/// Whether to ask for votes, `asked` being when this replica last did.
+/// Decides whether this replica starts an election. `asked` is when it last did.
 pub(crate) fn decide_to_campaign(
     seen: &Seen,
     asked: BootTime,

@@ -26,12 +26,12 @@ impl Faults {
         self.cut.lock().expect("no holder panics").clear();
     }
 
-    /// Has the next sync of the log fail.
+    /// Injects a fault: makes the log's next fsync fail.
     pub fn fail_syncs(&self) {
         self.syncs_fail.store(true, Ordering::SeqCst);
     }
 
-    /// Has a leader commit without waiting for its own sync. The simulator must catch that.
+    /// Injects a bug: a leader commits without waiting for its own fsync. The simulator must catch that.
     pub fn commit_early(&self) {
         self.commits_early.store(true, Ordering::Relaxed);
     }

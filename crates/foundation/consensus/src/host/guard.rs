@@ -34,7 +34,7 @@ impl Guard {
         }
     }
 
-    /// Promises `leader` to vote for nobody else, if it is the one that is followed.
+    /// Promises `leader` to vote for nobody else for a while. False if this replica does not follow that leader.
     pub(crate) fn promise(&mut self, leader: LeaderId, now: BootTime) -> bool {
         if self.following != Some(leader) {
             return false;

@@ -174,7 +174,7 @@ impl HostedGroup {
         self.cell.applied.borrow().index().unwrap_or(0)
     }
 
-    /// Waits until more than the entry `index` is applied here.
+    /// Waits until this replica has applied an entry after `index`.
     pub async fn applied_beyond(&self, index: u64) {
         let mut applied = self.cell.applied.subscribe();
         let beyond = |last: &Option<LogId>| last.index().is_some_and(|last| last > index);
@@ -194,7 +194,7 @@ impl HostedGroup {
         self.cell.nodes().remove(&id)
     }
 
-    /// Whether the group has agreed on these voters, as far as this replica knows, and has neither others nor learners.
+    /// Whether the group's committed membership, as this replica knows it, is exactly these voters, without learners.
     #[must_use]
     pub fn is_made_of(&self, voters: &BTreeSet<VoterId>) -> bool {
         let server = self.cell.server();

@@ -1,4 +1,4 @@
-//! Many Raft groups on one log: what a node needs to hold replicas of many partitions.
+//! The multi-Raft host: a node's replicas of many Raft groups, which share one log.
 //!
 //! Owns the log that all groups share, heartbeats between hosts, elections, read leases and the transfer of snapshots. Must not
 //! know what a command means, nor which groups there should be.

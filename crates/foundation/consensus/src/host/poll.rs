@@ -16,14 +16,14 @@ use crate::host::post::Heard;
 use crate::host::types::{LeaderId, Vote};
 use crate::types::VoterId;
 
-/// How long a replica trusts a leader that it only remembers from its log. A leader sends a restarted host a heartbeat at once;
-/// one that restarted at the same time does not lead any more, and cannot be elected again if its disk went back in time.
+/// How long a restarted replica trusts the leader that its log names, without hearing from it. A live leader sends a restarted host
+/// a heartbeat at once. One that restarted too no longer leads, and cannot be re-elected if its disk was rolled back.
 const GREETING_WAIT: Duration = Duration::from_secs(4);
 
 /// The replica's role according to openraft's metrics, cached until they change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Role {
-    /// Leads, or may not vote.
+    /// This replica is the leader, or not a voter, so it starts no election.
     Idle,
     /// No membership is known: the group is not formed here.
     Unformed,
@@ -53,7 +53,7 @@ pub(crate) struct LeaderWatch {
     since: BootTime,
     /// The leader, and the incarnation of its host from which it was heard.
     followed: Option<(LeaderId, u64)>,
-    /// The vote that this replica started with, until its leader has been heard.
+    /// The vote found in the log at startup. Cleared once a leader is heard from, or the one that it names sends snapshots.
     remembered: Option<Vote>,
     asked: BootTime,
     /// Whether another voter was found to have a longer log since this replica last campaigned.

@@ -414,7 +414,7 @@ impl Post {
         });
     }
 
-    /// The peer has more of the group's log than this replica, which asked for its vote: it should lead instead.
+    /// Records that the peer refused its vote because it has a longer log, and so should lead the group instead.
     pub(crate) fn note_outranked(&self, group: GroupId) {
         if let Some(hub) = self.hub.upgrade()
             && let Some(cell) = hub.registry.get(group)

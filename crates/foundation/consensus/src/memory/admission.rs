@@ -22,7 +22,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of a membership change, which includes sending an added voter the whole state.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Rounds of waiting after which the other voters' answers are logged.
+/// The number of fruitless attempts to rejoin the Raft group after which a voter logs a warning.
 const WARN_AFTER_ROUNDS: u32 = 50;
 
 const RECOGNIZE: &str = "raft.recognize";
@@ -95,7 +95,7 @@ impl Admission {
         self.memory.lock().expect("no holder panics").clone()
     }
 
-    /// Lets go of the log.
+    /// Releases the handle on the voter's log, at shutdown.
     pub(crate) fn close(&self) {
         *self.store.lock().expect("no holder panics") = None;
     }

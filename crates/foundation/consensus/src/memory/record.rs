@@ -52,7 +52,7 @@ pub(crate) enum Recognition {
 pub(crate) enum Verdict {
     /// Not all have answered.
     Wait,
-    /// There was never another log of this voter: it forms the group with the others.
+    /// This voter never had an earlier log, so it co-founds the group. Holds the other voters' log ids.
     Founder(BTreeMap<VoterId, Birth>),
     /// This voter has lost an earlier log.
     Forgot,
@@ -164,7 +164,7 @@ mod tests {
         voters: BTreeMap<VoterId, Memory>,
         /// The answers that each voter got since its last start.
         heard: BTreeMap<VoterId, BTreeMap<VoterId, Option<Recognition>>>,
-        /// Logs that took part at the same time: together they may have acknowledged anything.
+        /// The pairs of voters' logs that were in the group at the same time, and so may have formed a quorum.
         together: BTreeSet<((VoterId, Birth), (VoterId, Birth))>,
     }
 

@@ -142,7 +142,7 @@ async fn a_change_that_cannot_end_gives_way_to_another() {
     world.stop().await;
 }
 
-/// A replica that has lost its log has forgotten what it voted for and acknowledged: it has to leave before it comes anew.
+/// A replica that has lost its log has forgotten its votes and acknowledgements. It must leave the group before it rejoins.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_wiped_host_is_refilled_after_its_replica_has_left() {
     let mut world = World::start(3, short_log()).await;

@@ -28,7 +28,7 @@ pub(crate) const CALL: Duration = Duration::from_secs(3);
 pub(crate) struct State {
     pub(crate) mark: Option<Vec<u8>>,
     pub(crate) values: BTreeMap<String, String>,
-    /// How often each command was applied in the state's whole life.
+    /// How often each command was applied to this state, to detect double application.
     pub(crate) applies: BTreeMap<String, u64>,
     /// A snapshot's loading was cut short.
     pub(crate) torn: bool,

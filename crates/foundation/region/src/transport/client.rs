@@ -295,7 +295,7 @@ impl Caller {
     }
 }
 
-/// Whether the other side may be on this host.
+/// Whether the peer of this connection may be on the same host.
 fn is_near(stream: &TlsStream<BufReader<TcpStream>>) -> std::io::Result<bool> {
     let socket = stream.get_ref().0.get_ref();
     let at = socket.peer_addr()?.ip();

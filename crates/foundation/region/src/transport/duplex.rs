@@ -22,8 +22,8 @@ const WAITING_BYTES_MAX: usize = 2 * MESSAGE_BYTES_MAX;
 const KEPT_BYTES_MAX: usize = 256 << 10;
 /// The read buffer size.
 const READ_BYTES: usize = 64 << 10;
-/// How long sent bytes may stay unconfirmed before the connection counts as broken: a host that was cut off and comes
-/// back is then found by a new connection, and not by the old one's ever longer retransmission timer.
+/// How long sent bytes may stay unacknowledged before the connection counts as broken. So a host that returns from a partition is
+/// reached by a new connection, without waiting for the old one's growing retransmission timer.
 const UNCONFIRMED_MAX: Duration = Duration::from_secs(10);
 
 /// Why a frame is not sent.

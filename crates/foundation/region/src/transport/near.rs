@@ -40,7 +40,8 @@ type Word = [u8; 32];
 static OWN_DOORS: Mutex<BTreeMap<Word, mpsc::UnboundedSender<DuplexStream>>> =
     Mutex::new(BTreeMap::new());
 
-/// The Unix socket's name, the caller's one-time token, and the value that authenticates the server.
+/// The details for a same-host connection: the Unix socket's name, the caller's one-time token, and the value that authenticates
+/// the server.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Way {
     name: Word,
@@ -78,7 +79,7 @@ fn path(name: &Word) -> String {
     format!("\0quorate-{}", hex::encode(name))
 }
 
-/// A caller that got a token and has not connected yet.
+/// A same-host RPC client that got a one-time token, and has not connected yet.
 struct Awaited {
     requester: Requester,
     answer: Word,

@@ -368,7 +368,7 @@ impl Answers {
         let router = if counts {
             self.router.clone()
         } else {
-            // The refused process's operator must learn why it does nothing.
+            // Log a warning, so that the operator learns why the process with the revoked certificate does nothing.
             tracing::warn!(?peer, "refused a certificate that does not count any more");
             Arc::new(Router {
                 refusal: Some(NOT_COUNTED),

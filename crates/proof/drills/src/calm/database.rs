@@ -13,7 +13,7 @@ use crate::target::DatabaseTarget;
 /// Longest wait for an answer: above any failover.
 const ANSWER_WITHIN: Duration = Duration::from_secs(15);
 
-/// A table with one row that is changed over a connection that is kept.
+/// A one-row SQL table that the drill updates over a persistent connection.
 pub struct CalmDatabase {
     name: &'static str,
     target: DatabaseTarget,

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use super::*;
 
-/// A region whose one leader is `us-east-1a`, until that is paused or `changes_after` polls were made.
+/// A mock region. Its leader is in `us-east-1a` until that zone is paused, or its state was polled `changes_after` times.
 #[derive(Default)]
 struct Region {
     paused: AtomicBool,

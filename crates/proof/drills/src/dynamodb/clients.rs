@@ -39,7 +39,7 @@ pub(crate) struct DynamoDbHistory {
     pub(crate) errors: BTreeMap<String, u64>,
 }
 
-/// Clients at work.
+/// The drill's running clients.
 pub(crate) struct Clients {
     begun: Instant,
     history: Arc<Mutex<DynamoDbHistory>>,
@@ -83,7 +83,7 @@ impl Clients {
         micros(self.begun)
     }
 
-    /// Tells the clients to stop, waits for them, and returns what they wrote down.
+    /// Stops the clients, waits for them, and returns their operation history.
     pub(crate) async fn stop(mut self) -> DynamoDbHistory {
         self.stop.send_replace(true);
         while let Some(ended) = self.tasks.join_next().await {
@@ -99,7 +99,7 @@ fn micros(begun: Instant) -> u64 {
     u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX)
 }
 
-/// Numbers drawn from a seed: SplitMix64 (Steele, Lea and Flood, 2014).
+/// A seeded random number generator: SplitMix64 (Steele, Lea and Flood, 2014).
 struct Draws(u64);
 
 impl Draws {

@@ -8,7 +8,7 @@ use quorate_base::ZoneName;
 use super::*;
 use crate::region::Boxed;
 
-/// A table of one copy. `lag` writes of each key are not seen by eventual reads; every `drops`th append is lost.
+/// A mock table with injected bugs: eventual reads miss each key's last `lag` writes, and every `drops`th append is lost.
 #[derive(Default)]
 struct MemoryTable {
     keys: Mutex<BTreeMap<String, Vec<u64>>>,

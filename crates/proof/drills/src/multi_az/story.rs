@@ -5,7 +5,7 @@ use quorate_base::UnixMillis;
 use crate::region::{DrillEvent, InstanceState};
 use crate::workload::Workload;
 
-/// Collects lines, in milliseconds since the clients started.
+/// Collects the lines of a drill's timeline, each with its time in milliseconds since the clients started.
 pub(crate) struct Story<'a> {
     tell: &'a (dyn Fn(u64, &str) + Send + Sync),
     lines: Vec<(u64, String)>,

@@ -17,9 +17,9 @@ struct Fake {
     /// When the fault was injected; writes end as unknown for a while from then on.
     fault_at: Mutex<Option<Instant>>,
     healed: Mutex<bool>,
-    /// Whether the promotion forgets the newest row.
+    /// Injected bug: the mock's failover loses the newest row.
     loses: bool,
-    /// Whether writes never come back.
+    /// Injected bug: writes never resume after the fault.
     stays_down: bool,
 }
 

@@ -23,7 +23,7 @@ use crate::workload::{Ledger, Readable, Reader, Recorder, Workload, WorkloadConf
 const WRITERS: u32 = 2;
 const WRITE_EVERY: Duration = Duration::from_millis(25);
 const SAMPLE_EVERY: Duration = Duration::from_millis(25);
-/// A missed write is asked for again after a tenth of its age, within these bounds.
+/// A write that a read missed is polled again after a tenth of its age, within these bounds.
 const ASK_AGAIN_MIN: Duration = Duration::from_millis(1);
 const ASK_AGAIN_MAX: Duration = Duration::from_millis(20);
 /// How long a copy may take to catch up after the last write.

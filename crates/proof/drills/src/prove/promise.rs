@@ -16,7 +16,7 @@ pub enum Loses {
 pub enum Writes {
     /// Writes are acknowledged again while the fault still lasts.
     GoOn,
-    /// No write is acknowledged, because too few copies are left. Reads are answered.
+    /// Writes block during the fault, because too few copies are left. Reads still succeed.
     Wait,
     /// No write availability is guaranteed while the fault lasts.
     Stop,

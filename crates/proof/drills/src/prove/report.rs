@@ -28,7 +28,7 @@ pub struct Measured {
     pub lost: u64,
     /// Whether the service allows such losses.
     pub may_lose: bool,
-    /// Reads that asked for a write right after its acknowledgement.
+    /// The number of reads that checked for a write right after its acknowledgement.
     pub reads: u64,
     /// Reads that missed an acknowledged write.
     pub stale_reads: u64,
@@ -44,11 +44,11 @@ pub struct Measured {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RowVerdict {
-    /// Every promise held.
+    /// The scenario kept all its guarantees.
     Held,
-    /// A promise broke.
+    /// The scenario violated a guarantee.
     Broken,
-    /// Nothing was measured.
+    /// The scenario could not be run, so nothing was measured.
     NotRun,
 }
 
@@ -149,7 +149,7 @@ pub(super) fn span(us: u64) -> String {
 /// The complete results of `quorate prove`.
 #[derive(Debug, Clone, Serialize)]
 pub struct Proof {
-    /// The program, the machine and the day, as a sentence.
+    /// A sentence that names the program, the machine and the date of this `quorate prove` run.
     pub setting: String,
     /// The overall verdict: broken if any row is broken, otherwise not run if any row was not run.
     pub verdict: RowVerdict,

@@ -86,7 +86,7 @@ impl Row {
         }
     }
 
-    /// The service and its form, how it replicates, and the fault.
+    /// The scenario's description for the results table: the service and its configuration, how it replicates, and the fault.
     pub(super) fn words(self) -> [&'static str; 3] {
         const VOLUME: &str = "4 of 6 copies";
         const RAFT: &str = "Raft, 2 of 3";

@@ -116,7 +116,7 @@ mod tests {
     use super::*;
     use crate::{Boxed, Ledger, Readable, Reader, RowVerdict, Session, WriteEnd};
 
-    /// A store that shows each write after a delay.
+    /// A mock store in which each write becomes visible after a delay.
     #[derive(Clone, Default)]
     struct Late {
         delay: Duration,
@@ -160,7 +160,7 @@ mod tests {
         }
     }
 
-    /// A trial whose fault empties the store, or does nothing.
+    /// Runs a scenario against a mock store, with a fault that either empties the store or does nothing.
     async fn tried(row: Row, delay_ms: u64, empties: bool) -> RowReport {
         let store = Late {
             delay: Duration::from_millis(delay_ms),

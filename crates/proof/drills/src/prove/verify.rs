@@ -14,15 +14,15 @@ use super::row::Row;
 /// The times of a fault trial's steps, counted from when the workload began.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct ProbeTimes {
-    /// The fault is about to be injected.
+    /// The time just before the fault was injected.
     pub(super) strike_us: u64,
     /// When the fault was certainly in effect.
     pub(super) down_us: u64,
-    /// The fault is about to be mended.
+    /// The time just before the fault was healed.
     pub(super) mend_us: u64,
     /// When the wait for writes to resume after the fault ended.
     pub(super) mended_us: u64,
-    /// The clients are about to stop.
+    /// The time just before the clients were stopped.
     pub(super) end_us: u64,
 }
 
@@ -36,7 +36,7 @@ pub(super) struct Observed {
     /// The ids of the writes that were present at the end, or why they could not be read.
     pub(super) rows: Result<Vec<WriteId>, String>,
     pub(super) sightings: Vec<Sighting>,
-    /// When each read began that was answered.
+    /// The start time of each read that got a response.
     pub(super) answered_us: Vec<u64>,
     /// How many reads ended in an error.
     pub(super) failed_reads: usize,

@@ -20,7 +20,7 @@ pub struct WriteEnd {
 }
 
 impl WriteEnd {
-    /// Committed.
+    /// The outcome of a write that was committed and acknowledged.
     #[must_use]
     pub fn acknowledged() -> WriteEnd {
         WriteEnd {
@@ -30,7 +30,7 @@ impl WriteEnd {
         }
     }
 
-    /// Not committed for sure; the session is not used again.
+    /// The outcome of a write that certainly did not commit. Its session is not used again.
     #[must_use]
     pub fn failed(why: String) -> WriteEnd {
         WriteEnd {
@@ -95,6 +95,6 @@ pub trait Ledger: Send + Sync {
     /// Opens a session. Bounded in time by the implementation.
     fn connect(&self) -> Boxed<'_, anyhow::Result<Box<dyn Session>>>;
 
-    /// Reads all rows of this run back, in any order, each as often as it is there.
+    /// Reads back all test writes of this drill run, in any order, including duplicates.
     fn read_back(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>>;
 }

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 pub(crate) struct Recorder {
     start: Instant,
     attempts: Mutex<Vec<Attempt>>,
-    /// The latest start of a write that was acknowledged.
+    /// The latest start time of any acknowledged write.
     newest_acknowledged: watch::Sender<Option<u64>>,
     /// The write that was acknowledged last, and when.
     latest: watch::Sender<Option<(WriteId, u64)>>,
@@ -58,7 +58,7 @@ impl Recorder {
         self.latest.subscribe()
     }
 
-    /// Waits until a write that began at or after `at_us` is acknowledged; whether one was within the time.
+    /// Waits until a write that began at or after `at_us` is acknowledged. False if none is within the timeout.
     pub(crate) async fn acknowledged_since(&self, at_us: u64, within: Duration) -> bool {
         let mut newest = self.newest_acknowledged.subscribe();
         let wait = newest.wait_for(|newest| newest.is_some_and(|start| start >= at_us));

@@ -35,7 +35,7 @@ impl Default for WorkloadConfig {
     }
 }
 
-/// Clients at work. Dropping it ends them without an operation history.
+/// A drill's running clients. Dropping this stops them, and discards their operation history.
 pub struct Workload {
     recorder: Arc<Recorder>,
     stop: watch::Sender<bool>,
@@ -73,7 +73,7 @@ impl Workload {
         self.recorder.now_us()
     }
 
-    /// Waits until a write that began at or after `at_us` is acknowledged; whether one was within the time.
+    /// Waits until a write that began at or after `at_us` is acknowledged. False if none is within the timeout.
     pub async fn acknowledged_since(&self, at_us: u64, within: Duration) -> bool {
         self.recorder.acknowledged_since(at_us, within).await
     }
@@ -82,7 +82,7 @@ impl Workload {
         self.recorder.clone()
     }
 
-    /// The history so far.
+    /// The clients' write attempts so far, with their outcomes.
     #[must_use]
     pub fn history(&self) -> History {
         self.recorder.history()

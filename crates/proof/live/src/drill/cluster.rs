@@ -1,4 +1,4 @@
-//! An Aurora cluster in the place of a drill's instance: the writer is its primary, and a reader in another zone its standby.
+//! Adapts an Aurora cluster to the Multi-AZ drill: the writer acts as the primary, and a reader in another zone as the standby.
 
 use anyhow::Context;
 

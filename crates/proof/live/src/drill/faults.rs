@@ -1,4 +1,4 @@
-//! Faults, done to the processes of a running `quorate up`.
+//! Injects faults into the processes of a running `quorate up`.
 
 use anyhow::Context;
 use nix::sys::signal::{Signal, kill};
@@ -9,7 +9,7 @@ use quorate_drills::{Boxed, Fault, FaultTarget};
 use quorate_installation::control::{ZoneAction, ZoneRow, ask_control};
 use quorate_installation::layout::Layout;
 
-/// Does faults to the zones of the `up` that runs on a data folder.
+/// Injects faults into the zones of the `quorate up` that runs on a data folder.
 pub struct ZoneFaults {
     /// The data folder of the running `quorate up`.
     pub layout: Layout,

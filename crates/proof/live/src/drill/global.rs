@@ -50,7 +50,7 @@ impl LiveGlobalTable {
         &self.replicas
     }
 
-    /// Ends all cuts, and removes the table everywhere.
+    /// Restores the links between the regions, and deletes the table in all of them.
     pub async fn remove(self) -> anyhow::Result<()> {
         self.set_cut(false).await?;
         for region in &self.regions[1..] {

@@ -1,4 +1,4 @@
-//! Other load on a machine while a region runs on it: drills of other regions, computing, and many small files.
+//! Background load on the machine while a region runs: drills in other regions, busy threads, and writes of many small files.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -26,7 +26,8 @@ pub struct Noise {
 }
 
 impl Noise {
-    /// Starts drills in so many regions of their own, a busy thread for each processor, and one that writes files.
+    /// Starts the background load: drills in this many temporary regions, a busy thread for each CPU, and a thread that writes
+    /// files.
     pub fn start(regions: u32) -> anyhow::Result<Noise> {
         let over = Arc::new(AtomicBool::new(false));
         let mut drills = JoinSet::new();

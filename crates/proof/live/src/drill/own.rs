@@ -29,7 +29,7 @@ impl OwnRegion {
         OwnRegion::start_with(regions, 1, None).await
     }
 
-    /// Starts regions with a second in place of each minute of metrics and scaling.
+    /// Starts regions whose metrics and auto scaling run sixty times faster: one second counts as a minute.
     pub async fn start_hurried(regions: &[&str]) -> anyhow::Result<OwnRegion> {
         let config = tempfile::NamedTempFile::new()?;
         std::fs::write(&config, "scaling_minute_s = 1")?;
@@ -67,7 +67,7 @@ impl OwnRegion {
         };
         let serves = tokio::time::timeout(START_TIMEOUT, own.serves()).await;
         if let Err(why) = serves.context("the region does not start").flatten() {
-            // An `up` that failed leaves its folder. The error has its log.
+            // A failed `quorate up` leaves its data folder behind. The error already includes its log.
             if own.up.try_wait()?.is_some() {
                 let removed = std::fs::remove_dir_all(&own.folder);
                 removed.with_context(|| format!("{why:#}; {} is left", own.folder.display()))?;

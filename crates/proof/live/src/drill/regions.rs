@@ -18,7 +18,7 @@ use super::LiveRegion;
 const BACK_WITHIN: Duration = Duration::from_secs(60);
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
-/// A region that is to be lost, and one that stays.
+/// The two regions of the region-loss drill: one that is killed, and one that survives.
 pub struct LiveRegions {
     layout: Layout,
     source: LiveRegion,

@@ -67,7 +67,7 @@ impl LiveTable {
         &self.name
     }
 
-    /// One call; the status and the answer's body.
+    /// Makes one DynamoDB API call, and returns the response's status and body.
     async fn call(
         &self,
         client: u32,
@@ -111,7 +111,7 @@ impl LiveTable {
         self.wait_active().await
     }
 
-    /// Creates the table with provisioned writes that track a use of 50 %.
+    /// Creates the table with provisioned write capacity, auto scaled to a target utilization of 50 %.
     pub async fn make_scaling(&self) -> anyhow::Result<()> {
         self.make().await?;
         let units = json!({"ReadCapacityUnits": 100, "WriteCapacityUnits": 10});

@@ -39,7 +39,7 @@ pub(super) async fn ledger(target: DatabaseTarget) -> anyhow::Result<PostgresLed
     PostgresLedger::prepare_read(target.clone(), target, rand::random()).await
 }
 
-/// Clients work during `change`, which returns once it has taken effect.
+/// Measures a scenario's clients during the planned `change`, which returns once it has taken effect.
 pub(super) async fn trial(
     prover: &Prover,
     stage: &Stage,

@@ -90,7 +90,7 @@ impl Prover {
         self.reports.into_inner().into_values().collect()
     }
 
-    /// Runs `play` in regions of its own, until it ends or is interrupted, and removes them.
+    /// Starts temporary regions, runs `play` in them until it ends or is interrupted, and removes them.
     async fn staged(
         &self,
         rows: &[Row],

@@ -20,7 +20,7 @@ pub(super) async fn run(prover: &Prover, stage: &Stage, rows: &[Row]) -> anyhow:
     stage.whole().await?;
     let mut plain = rows.to_vec();
     plain.retain(|row| *row != Row::AuroraThreeCopies && !planned::ROWS.contains(row));
-    // Services with one leader choose the zone first: the others are led from every zone.
+    // Put services with a single leader first, so that they choose the zone to kill. The others have leaders in every zone.
     plain.sort_by_key(|row| Service::of(*row));
     for _ in 0..TRIALS_MAX {
         let open = prover.open(&plain);

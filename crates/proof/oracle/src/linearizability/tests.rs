@@ -1,4 +1,4 @@
-//! Histories that keep the promise, and histories that break it.
+//! Tests of the checker on linearizable and non-linearizable histories.
 
 use super::*;
 
@@ -169,8 +169,8 @@ fn keys_are_checked_by_themselves() {
     assert_eq!(verdict.violations[0].key, "other");
 }
 
-/// A register with eight clients whose operations take effect at some point between their start and end: no false alarm, in time.
-/// The same history with one read moved back to an older value is caught.
+/// Eight clients use a correct register: the checker must accept their history quickly. It must reject the same history once one
+/// read returns an older value.
 #[test]
 fn a_long_history_of_a_real_register_is_kept_until_one_read_is_old() {
     let mut random = 42_u64;

@@ -20,8 +20,8 @@ pub(crate) fn line_is_kept(before: &CutHistory, after: &CutHistory) -> Result<()
     Ok(())
 }
 
-/// Checks that each record up to the last recovery's truncation point came from the writer that the history names, and follows
-/// its predecessor in its group. That point must be a consistency point.
+/// Checks that each record up to the last recovery's truncation point came from the writer that the truncation history names, and
+/// follows its predecessor in its group. That point must be a consistency point.
 pub(crate) fn log_is_whole(history: &CutHistory, made: &BTreeMap<Lsn, Made>) -> Result<(), Breach> {
     let fail = |why: String| Err(Breach::NotAPrefix(format!("{why} by {history:?}")));
     let cuts = history.cuts();

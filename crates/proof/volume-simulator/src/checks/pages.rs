@@ -6,7 +6,7 @@ use quorate_volume::protocol::{CutHistory, Lsn, PageId};
 use super::Breach;
 use crate::ledger::Ledger;
 
-/// Checks a page against the volume's state in `history` at LSN `at`.
+/// Checks a page's content against the expected state at LSN `at`, given the log truncations in `history`.
 pub(crate) fn page_is_right(
     ledger: &Ledger,
     page: PageId,

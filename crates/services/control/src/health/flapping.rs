@@ -2,7 +2,7 @@
 //!
 //! Each outage may be too short for a failover, and each return too short for a write.
 
-/// The number of answered health check rounds, after which earlier outages are forgotten.
+/// The number of consecutive health checks that some peer must answer before this host's earlier link outages are forgotten.
 const STEADY_ROUNDS: u32 = 6;
 
 /// The other voters' state in one round of the health check.

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use super::flapping::{FlapWatch, Link, Peers};
 
-/// The number of rounds in a row that must agree before a node withdraws or returns. A round takes half a lease.
+/// The number of consecutive health checks that must agree before a node withdraws from the region or returns. Each takes half a
+/// lease.
 const ROUNDS: u32 = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -42,7 +43,7 @@ pub(super) enum Standing {
 /// One voter's answers in one health check round.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct PeerProbe {
-    /// Whether it has a local fault; none if the small call was not answered.
+    /// Whether the peer reports a fault of its own host; none if it did not answer the small echo request.
     pub(super) has_local_fault: Option<bool>,
     /// Whether the peer's latest reply, in any health check round, reported no local fault.
     pub(super) was_sound: bool,
@@ -77,8 +78,8 @@ pub(super) fn decide_fault(local: Option<Fault>, peers: &[PeerProbe]) -> Option<
         .then_some(Fault::LosesLargePackets)
 }
 
-/// Whether a link to this node is cut, and the region goes on without it. Its engines would not fail over by themselves, as some
-/// of their peers still hear them.
+/// Whether this node has lost its link to a peer and its lease, while the other voters keep theirs. Its engines would not fail over
+/// by themselves, as some of their peers still hear them.
 pub(super) fn is_cut_off(own: Standing, peers: &[PeerProbe]) -> bool {
     own == Standing::Lapsed
         && peers.iter().any(|peer| peer.has_local_fault.is_none())

@@ -11,7 +11,7 @@ use crate::api::error::ApiError;
 use crate::api::region::DynamoDbRegion;
 use crate::model::{TableNumber, TableRecord};
 
-/// One request to one region.
+/// The context of one API request: its region, account and operation.
 #[derive(Clone, Copy)]
 pub(crate) struct Context<'a> {
     pub(crate) region: &'a DynamoDbRegion,
@@ -55,7 +55,7 @@ impl Context<'_> {
         format!("{}/backup/{id}", self.table_arn(table))
     }
 
-    /// The ARN of something of the caller's in this region.
+    /// The ARN of a resource in the caller's account and this region.
     pub(crate) fn arn(&self, service: &str, resource: String) -> String {
         Arn {
             service: service.to_owned(),
@@ -75,17 +75,17 @@ impl Context<'_> {
         ))
     }
 
-    /// A table's record, newest committed state.
+    /// Reads a table's latest committed catalog record.
     ///
     /// # Errors
-    /// `ResourceNotFoundException` in the words of operations on tables.
+    /// `ResourceNotFoundException` with the message that table operations use.
     pub(crate) async fn table(&self, name: &str) -> Result<Stored<TableRecord>, ApiError> {
         let read = self.catalog().read(name).await?;
         read.ok_or_else(|| ApiError::table_not_found(name))
     }
 }
 
-/// Why an attempt did not succeed.
+/// Why an attempt to change the catalog failed.
 pub(crate) enum Attempt {
     /// A write conflict, which is retried.
     Conflict(String),

@@ -62,7 +62,7 @@ pub(super) const OPERATIONS: [&str; 50] = [
 ];
 /// The label for all other operations.
 const OTHER: &str = "Other";
-/// Classes of status.
+/// The HTTP status classes that label the request counters.
 const STATUSES: [&str; 3] = ["2xx", "4xx", "5xx"];
 
 /// Upper bounds of the histogram's buckets, in microseconds.
@@ -70,7 +70,7 @@ pub const BOUNDS_US: [u64; 12] = [
     250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 1_000_000, 5_000_000,
 ];
 
-/// Counts since the process began.
+/// Each API operation's request counts and latencies since the process started.
 #[derive(Debug)]
 pub struct Counters {
     operations: Vec<Operation>,
@@ -93,7 +93,7 @@ pub struct Counts {
     pub statuses: Vec<(&'static str, u64)>,
     /// Answers that took at most so many microseconds, for each of `BOUNDS_US`.
     pub within: Vec<(u64, u64)>,
-    /// All answers.
+    /// The total number of responses.
     pub count: u64,
     /// The sum of all latencies, in microseconds.
     pub sum_us: u64,
@@ -108,7 +108,7 @@ impl Default for Counters {
 }
 
 impl Counters {
-    /// Counts an answer.
+    /// Counts one API response, with its status and latency.
     pub(crate) fn note(&self, operation: Option<&str>, status: StatusCode, took: Duration) {
         let at = OPERATIONS
             .iter()

@@ -1,4 +1,4 @@
-//! Which operation a request asks for.
+//! Dispatches a request to the handler of its operation.
 
 use bytes::Bytes;
 

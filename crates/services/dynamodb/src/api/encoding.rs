@@ -11,15 +11,15 @@ use http::header::{ACCEPT_ENCODING, CONTENT_ENCODING};
 
 use crate::api::error::ApiError;
 
-/// Bytes that a compressed body may decompress to: as many as a plain one may have.
+/// The size limit of a decompressed request body, which equals that of an uncompressed one.
 const BODY_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Answers below this are sent as they are: compressing them costs more than it saves.
 const COMPRESSED_BYTES_MIN: usize = 1_024;
 
-/// The body as the operation reads it.
+/// Returns the request body, decompressed if it is gzip-encoded.
 ///
 /// # Errors
-/// When it says that it is compressed and is not, or decompresses to more than a body may have.
+/// If the body is not validly compressed, or exceeds the size limit when decompressed.
 pub(crate) fn unpack(headers: &HeaderMap, body: &Bytes) -> Result<Bytes, ApiError> {
     let encoding = headers.get(CONTENT_ENCODING).map(|v| v.as_bytes());
     match encoding {

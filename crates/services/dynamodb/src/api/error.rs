@@ -73,7 +73,7 @@ impl ApiError {
         ApiError::of(CORAL, "UnknownOperationException", "")
     }
 
-    /// The same error in other words.
+    /// Rewrites the error's message, and keeps its code.
     pub(crate) fn reworded(self, words: impl FnOnce(&str) -> String) -> ApiError {
         ApiError {
             message: words(&self.message),
@@ -91,12 +91,12 @@ impl ApiError {
         ApiError::of(CORAL, "ThrottlingException", message)
     }
 
-    /// `ResourceNotFoundException` of an operation on items.
+    /// `ResourceNotFoundException` for a missing table, with the message that item operations use.
     pub(crate) fn no_table() -> ApiError {
         ApiError::dynamodb("ResourceNotFoundException", "Requested resource not found")
     }
 
-    /// `ResourceNotFoundException` of an operation on tables.
+    /// `ResourceNotFoundException` for a missing table, with the message that table operations use.
     pub(crate) fn table_not_found(name: &str) -> ApiError {
         ApiError::dynamodb(
             "ResourceNotFoundException",
@@ -131,7 +131,7 @@ impl ApiError {
         ))
     }
 
-    /// `InternalServerError`, which SDKs try again: the partition has no quorum, or it is not known what became of the request.
+    /// `InternalServerError`, which SDKs retry. The partition has no quorum, or the request's outcome is unknown.
     pub(crate) fn internal(message: impl Into<String>) -> ApiError {
         ApiError {
             status: StatusCode::INTERNAL_SERVER_ERROR,

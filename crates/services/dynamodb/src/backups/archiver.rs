@@ -28,8 +28,8 @@ const FILE_BYTES_MAX: u64 = 256 << 20;
 
 /// Runs a backup's next archiving or cleanup step, and stores any error in its record.
 pub(super) async fn step(site: &Site, id: &str) -> Result<(), JobError> {
-    // Confirm ownership of the archive before reading the record. A region restored from a copy ends this backup first, or it
-    // would continue another history's log.
+    // Confirm that this region owns the archive before reading the backup's record. A region restored from a copy closes this
+    // backup first, or it would append to the original region's change log.
     let confirmed = async { Ok::<_, JobError>(site.archive()?.owned().await?) }.await;
     let Some(stored) = site.catalog.read::<Backup>(id).await? else {
         return Ok(());
@@ -326,7 +326,7 @@ impl Archiver<'_> {
         self.note(&chain).await
     }
 
-    /// Removes the base files of earlier attempts, unless the chain uses them.
+    /// Removes the files of base backup attempts numbered below `before`, except those that the backup still uses.
     async fn remove_bases(&self, before: u64) -> Result<(), JobError> {
         let archive = self.site.archive()?;
         let backup = self.backup();

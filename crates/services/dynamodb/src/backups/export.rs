@@ -67,7 +67,7 @@ struct Files<'a> {
     transfer: &'a Transfer,
     export: &'a Export,
     schema: KeySchema,
-    /// The present file, and how many lines it has.
+    /// The buffered lines of the export file being written. The next field counts them.
     lines: Vec<u8>,
     count: u64,
     /// The manifest line of each file that has already been written.

@@ -55,8 +55,8 @@ pub(crate) async fn close(
     catalog.commit(txn).await.map(drop)
 }
 
-/// Whether a restore or an export reads a backup. Starting one rewrites the backup's record, so the answer holds for as long as a
-/// record that was read before the call is unchanged.
+/// Whether a restore or an export is reading a backup. Starting either rewrites the backup's record. So the result stays valid
+/// while the record, as read before this call, is unchanged.
 pub(crate) fn is_read(view: &View, id: &str) -> Result<bool, CatalogError> {
     let restores = |table: &Stored<TableRecord>| matches!(&table.record.filling, Some(Filling::Restore { from, .. }) if from.backup == id);
     let exports = |Stored { record, .. }: &Stored<Transfer>| {

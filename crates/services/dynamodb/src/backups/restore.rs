@@ -71,7 +71,7 @@ async fn give_up(
     Ok(written.await?)
 }
 
-/// Fills the table from the beginning, and notes in its record what came of it.
+/// Makes one attempt to restore a table from scratch, and stores the outcome in the table's record.
 async fn attempt(
     site: &Site,
     name: &str,

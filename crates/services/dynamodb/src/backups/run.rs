@@ -27,7 +27,7 @@ use crate::model::{
 const POLL_EVERY: Duration = Duration::from_millis(500);
 /// The interval between a job's steps, which bounds how long a change waits to be archived.
 const STEP_EVERY: Duration = Duration::from_secs(5);
-/// Jobs of one kind that run at once. Restores wait for backups, so the kinds do not share one bound.
+/// Maximum concurrent backup jobs of each kind. Restores wait for backups, so a shared limit could block them.
 const RUNNING_MAX: usize = 4;
 /// The timeout for asking another node about a job. It outlasts a stall that may have cost that node its leadership.
 const ANSWER_WAIT: Duration = Duration::from_secs(5);
@@ -42,7 +42,7 @@ enum Job {
     Restore(String),
     Import(String),
     Export(String),
-    /// A global index that is added to this table.
+    /// Bulk-loads a GSI that is being added to this table.
     Index(String, IndexNumber),
 }
 

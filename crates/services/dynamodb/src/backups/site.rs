@@ -17,7 +17,7 @@ use crate::routing::PartitionCalls;
 /// The node on which backup jobs run.
 pub struct Site {
     pub(crate) own: NodeId,
-    /// The jobs that fill a table or an index here.
+    /// The names of the jobs on this node that are loading a table or an index.
     pub(crate) fills: watch::Sender<Vec<String>>,
     /// A folder for temporary files. It is emptied at each start.
     pub(crate) scratch: PathBuf,

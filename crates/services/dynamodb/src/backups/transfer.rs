@@ -51,7 +51,8 @@ pub(super) async fn step(site: &Site, id: &str) -> Result<(), JobError> {
                 filling: None,
                 ..table.record.clone()
             };
-            // Callers go by the import's status, and read the table at once. All its partitions serve by now.
+            // Activate the table together with the import: callers read it as soon as the import completes. Its partitions already
+            // serve.
             if leaves_table {
                 record.activate();
             } else {

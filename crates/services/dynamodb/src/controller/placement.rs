@@ -94,7 +94,7 @@ impl Placement {
         self.nodes.get(node).map_or(0, |load| load.replicas)
     }
 
-    /// Counts a replica that a node is to get.
+    /// Adds a planned new replica to a node's load.
     pub(crate) fn count_newcomer(&mut self, node: &NodeId) {
         if let Some(load) = self.nodes.get_mut(node) {
             load.replicas += 1;

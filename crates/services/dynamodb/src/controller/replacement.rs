@@ -38,8 +38,8 @@ pub struct NodeSeen {
 /// All registered nodes.
 pub type Nodes = BTreeMap<NodeId, NodeSeen>;
 
-/// Decides a partition's next replica move: none when all stays as it is, `Some(None)` when the move is given up. `may_begin`
-/// says whether a partition without a move may get one.
+/// Decides a partition's next replica move: none for no change, `Some(None)` to abandon the move in progress. `may_begin` says
+/// whether a new move may start.
 #[must_use]
 pub fn decide_move(
     record: &PartitionRecord,

@@ -28,15 +28,15 @@ const TTL_SWITCH_MS: u64 = 1_000;
 /// One change of the catalog.
 #[derive(Debug, Clone, PartialEq)]
 pub enum TableChange {
-    /// The table's record becomes this.
+    /// Replaces the table's catalog record with this one.
     Replace(Box<TableRecord>),
     /// The table is gone, but this record and these partitions stay for its streams.
     KeepStreams(Box<TableRecord>, Vec<Stored<PartitionRecord>>),
-    /// The table's record goes.
+    /// Removes the table's catalog record.
     Remove,
     /// A partition is added, under a number that the transaction takes.
     Place(PartitionRecord),
-    /// A partition's record goes.
+    /// Removes a partition's catalog record.
     RemovePartition(Stored<PartitionRecord>),
 }
 

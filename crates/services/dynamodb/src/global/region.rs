@@ -18,7 +18,7 @@ pub struct Region {
     pub(crate) catalog: Catalog,
     pub(crate) calls: Arc<PartitionCalls>,
     pub(crate) links: Arc<Links>,
-    /// Whether every node of the region reads format 4 of items.
+    /// Whether global table writes are numbered. That requires every node of the region to read item format 4.
     pub(crate) numbers_writes: AtomicBool,
 }
 

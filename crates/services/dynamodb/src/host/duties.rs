@@ -266,7 +266,7 @@ fn describes(
         return false;
     }
     let spec = replica.partition.spec();
-    // An earlier leader used a newer table record. Applying this stale one would keep some writes from reaching the new GSI.
+    // Skip a table record older than the one that an earlier leader used: applying it would keep some writes from the new GSI.
     let mut fed = spec.global_indexes.iter();
     let is_behind = fed.any(|index| index.id > table.record.last_index.0);
     let differs = !is_behind

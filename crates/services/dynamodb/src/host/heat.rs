@@ -56,7 +56,7 @@ pub(crate) struct Rates {
 
 /// One replica's load.
 pub(crate) struct Heat {
-    /// Half units: an eventual read of up to 4 KB is one.
+    /// Reads, in half capacity units: an eventually consistent read of up to 4 KB counts as one.
     half_reads: AtomicU64,
     writes: AtomicU64,
     /// Half units of reads and writes together, which drive the sampling.

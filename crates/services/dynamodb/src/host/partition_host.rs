@@ -85,7 +85,7 @@ pub struct PartitionHost {
     pub(super) groups: Arc<Host>,
     pub(super) store: Store,
     pub(super) seeds: Arriving,
-    /// See `Site::fills`.
+    /// The names of the jobs on this node that are loading a table or an index. Shared with `Site::fills`.
     fills: watch::Sender<Vec<String>>,
     calls: Arc<PartitionCalls>,
     region: Arc<Region>,

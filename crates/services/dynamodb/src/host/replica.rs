@@ -26,7 +26,7 @@ use crate::throttle::{Buckets, Draw, Side};
 pub(super) const READS_MAX: usize = 3;
 /// Longest wait of a strong read for a transaction that has the item locked.
 const LOCK_WAIT: Duration = Duration::from_secs(5);
-/// The timeout for GSIs to catch up.
+/// How long a leader waits, on request, for its queued index updates to reach the GSIs.
 const FEED_WAIT: Duration = Duration::from_millis(50);
 /// The polling interval while waiting for another task to finish.
 pub(super) const POLL_PAUSE: Duration = Duration::from_millis(5);
@@ -172,7 +172,7 @@ impl Replica {
         }
     }
 
-    /// Writes what a base partition sends to this partition of a global index.
+    /// Applies a batch of a base partition's index updates to this GSI partition.
     async fn take_entries(
         &self,
         fences: Vec<SourceId>,
@@ -210,8 +210,8 @@ impl Replica {
         Answer::Done
     }
 
-    /// Grants capacity units from the token buckets. A replica that begins to lead begins with full buckets: what was used before
-    /// is not known here, and limits are worth no command in the log.
+    /// Grants capacity units from the token buckets. A new leader starts with full buckets, since their state is not worth
+    /// replicating through the Raft log.
     fn draw(&self, index: IndexNumber, side: Side, draw: Draw) -> Result<Answer, Refusal> {
         let leadership = self.group.leadership();
         if !leadership.own {

@@ -38,7 +38,7 @@ impl Replicas {
         running.remove(&number);
     }
 
-    /// Notes who is to lead the right half of a split that is about to be made.
+    /// Records the node that should lead the new (right) partition of an upcoming split.
     pub(crate) fn note_heir(&self, right: PartitionNumber, heir: Option<&NodeId>) {
         let mut heirs = self.heirs.lock().expect("no holder panics");
         match heir {

@@ -65,7 +65,7 @@ pub(crate) fn reason(
     moves::is_settled(record, replica).then_some(reason)
 }
 
-/// Whether the partition was lately found to have all its items, or its load, at one position: another check would find the same.
+/// Whether a recent attempt found the partition impossible to split, because all its items or its load are at one hash position.
 fn is_hopeless(found: &Mutex<Option<Instant>>) -> bool {
     let found = *found.lock().expect("no holder panics");
     found.is_some_and(|at| at.elapsed() < INDIVISIBLE_FOR)
@@ -120,7 +120,7 @@ pub(crate) async fn drive(
     publish(&reach.catalog, replica.number, plan.at, right, preferred).await
 }
 
-/// Where the partition is to be split; none where it cannot be, or not yet. Reads it off the async threads.
+/// Chooses the split point, on a blocking thread; none if the partition cannot be split, or not yet.
 async fn plan(replica: &Arc<Replica>, reason: Reason) -> Result<Option<SplitPlan>, DutyError> {
     match reason {
         Reason::Size => {

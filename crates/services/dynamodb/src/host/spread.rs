@@ -37,7 +37,7 @@ fn decide_heir(own: &NodeId, able: &[NodeId], leads: &BTreeMap<NodeId, usize>) -
     (leads(heir) < leads(own)).then(|| heir.clone())
 }
 
-/// Chooses who is to lead the right half in place of this node, which leads the left one.
+/// Chooses another node to lead a split's new (right) partition. This node keeps leading the left one.
 pub(crate) fn choose(reach: &Reach, left: &Replica, record: &PartitionRecord) -> Option<NodeId> {
     let progress = left.group.progress();
     let follows = |node: &&NodeId| {

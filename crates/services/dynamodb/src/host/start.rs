@@ -51,7 +51,8 @@ impl PartitionHost {
         Ok(true)
     }
 
-    /// Whether the left half holds this partition's range here, or may take it when it starts.
+    /// Whether this replica must wait for a split: its parent partition on this node still holds its hash range, or may once it
+    /// starts.
     fn waits_for_split(&self, record: &PartitionRecord, known: &Known) -> bool {
         let Some(left) = record.split_off else {
             return false;

@@ -61,7 +61,8 @@ impl Replica {
                     self.drain(&[key]).await?;
                     continue;
                 }
-                // The refusal rests on an uncommitted image, so confirm it by committing an empty command after it.
+                // The refusal depends on an uncommitted earlier write to the item. Commit an empty command behind that write before
+                // replying.
                 Err(e) if on_expected => {
                     changes_nothing = true;
                     let settling = self.submit(term, &[], ())?;

@@ -165,7 +165,7 @@ impl Backup {
             return (self.created_at(), self.created_at());
         };
         let oldest = self.chain.bases.first().map_or(0, |base| base.from.0);
-        // After a region was switched off, the archive is behind the clock until the next step.
+        // Cap the time at what is archived: after a region's downtime, the archive lags until the backup job next runs.
         let now = UnixMillis(now.0.min(self.chain.end.settled_ms));
         let earliest = self
             .created_at()
@@ -196,7 +196,7 @@ pub struct BackupPoint {
     pub(crate) region: Option<RegionName>,
 }
 
-/// Where the items of a table come from that is being created.
+/// The source of the initial items of a table that is being created.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Filling {
     /// From a backup.

@@ -1,4 +1,4 @@
-//! The global table state in a table's record. Regions exchange it, and converge in any order of delivery. Pure.
+//! The global table state in a table's catalog record. Regions exchange it, and converge in any order of delivery. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -130,7 +130,8 @@ impl Global {
         })
     }
 
-    /// A member's region, and the name of its table there. Users see no witness, and may have a table of the same name.
+    /// The region and table name of a global table's member. A witness's table has an internal name, since a user may have a table
+    /// of the same name there.
     pub(crate) fn place_of(&self, id: MemberId) -> Option<(&RegionName, String)> {
         let member = self.group.members.get(&id)?;
         Some((

@@ -49,7 +49,8 @@ impl fmt::Display for PartitionNumber {
     }
 }
 
-/// The last numbers that were given out. One record, id `numbers`; every transaction that takes a number replaces it.
+/// The counters of the last allocated table and partition numbers. Every transaction that allocates one rewrites this single
+/// catalog record, whose id is `numbers`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IdCounter {
     /// The last table number that was allocated.

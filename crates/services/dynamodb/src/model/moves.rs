@@ -46,8 +46,8 @@ impl Record for NodeHome {
 /// The stage of a replica move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MoveStage {
-    /// Both the old and the new replica are removed from the voters: the one that joins may have been a voter and has lost its
-    /// log.
+    /// The first stage if the joining node has lost its data: both nodes are removed from the Raft voters. The joining one may
+    /// already be a voter, and must not vote again without its log.
     Leaving,
     /// The new replica becomes a voter in place of the old one.
     Joining,

@@ -47,7 +47,7 @@ impl HashRange {
         })
     }
 
-    /// The hash space cut into `count` ranges of about the same size.
+    /// Divides the hash space into `count` ranges of about the same size.
     #[must_use]
     pub fn cut(count: u32) -> Vec<HashRange> {
         let count = count.max(1);
@@ -60,11 +60,11 @@ impl HashRange {
 /// A partition's lifecycle state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PartitionState {
-    /// Placed; its leader has not reported yet.
+    /// The partition is assigned to nodes, but its leader has not yet reported that it serves.
     Creating,
     /// Its leader serves.
     Serving,
-    /// Its leader is to split it: from `at` on, positions go to `right`.
+    /// The partition is being split: the hash positions from `at` on go to the new partition `right`.
     Splitting {
         /// The first position of the right half.
         at: u64,
@@ -73,7 +73,7 @@ pub enum PartitionState {
     },
 }
 
-/// Where a partition is. Id in the catalog: its number in hexadecimal digits.
+/// A partition's catalog record: its hash range and its replicas' nodes. Its id is the partition's number in hexadecimal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartitionRecord {
     /// The table's name.

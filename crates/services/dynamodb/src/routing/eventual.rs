@@ -23,7 +23,7 @@ pub enum EventualReads {
     /// Any replica, however stale.
     #[default]
     Any,
-    /// Any replica, but the leader for what was just written through this process.
+    /// Any replica, but the leader for data that was just written through this process.
     Near,
     /// The leader, as long as it answers.
     Leader,
@@ -72,7 +72,7 @@ impl PartitionCalls {
         }
     }
 
-    /// Notes the data that a write has changed, so that reads that follow find it.
+    /// Records which data a write's reply reports as changed, so that following eventually consistent reads go to the leader.
     pub(super) fn note_answer(
         &self,
         partition: PartitionNumber,

@@ -105,7 +105,7 @@ impl TableRoute {
     }
 }
 
-/// The routes, and the records that they were built from.
+/// The routing table's state: the routes, and the catalog records that they were built from.
 #[derive(Default)]
 struct State {
     revision: Revision,

@@ -140,7 +140,8 @@ pub(super) async fn resolved_targets(request: &Request<'_>) -> Result<Value, Ref
     request.page("resolvedTargets", items)
 }
 
-/// A resolved target's information: its ARN, as at AWS, and the last action's measurements. AWS's shape allows only strings.
+/// The `targetInformation` of a resource that an FIS experiment selected: its ARN, as at AWS, and the last action's measurements.
+/// AWS's shape allows only strings.
 fn information(experiment: &Experiment, resource: &Resolved) -> Value {
     let found = experiment.actions.values();
     let found = found.filter_map(|a| Some((a.ended_at, a.findings.get(&resource.arn)?)));

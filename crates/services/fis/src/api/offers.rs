@@ -1,4 +1,4 @@
-//! The operations that list actions and resource types.
+//! The operations that list the supported FIS actions and resource types.
 
 use quorate_wire::frame::Refusal;
 use serde_json::{Value, json};

@@ -127,8 +127,8 @@ async fn faults(request: &Request<'_>, plan: &Plan) -> Result<Vec<Need>, Refusal
     Ok(needs)
 }
 
-/// The permissions needed on a target's resources. An experiment resolves its targets as it starts, so the resources that match
-/// now are those that it can hit.
+/// The permissions needed on the resources that an FIS template's target selects. An experiment resolves its targets as it starts,
+/// so it can hit those that match at present.
 async fn on_target(
     request: &Request<'_>,
     target: &Target,

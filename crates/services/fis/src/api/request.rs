@@ -66,8 +66,8 @@ impl Request<'_> {
             .arn("fis", self.account, &format!("{kind}/{id}"))
     }
 
-    /// The id of what the request creates, and the request's digest. The id follows from the client token, so that a retry maps
-    /// to the same catalog record.
+    /// Returns the id of the template or experiment that the request creates, and the request's digest. The id derives from the
+    /// client token, so that a retry maps to the same catalog record.
     pub(super) fn identity(&self, prefix: &str) -> Result<(String, String), Refusal> {
         let token = self.input.client_token.required_text()?;
         let body: Value = serde_json::from_slice(self.body)
@@ -98,7 +98,7 @@ impl Request<'_> {
     }
 }
 
-/// Refuses a client token that came before with another request.
+/// Refuses a client token that was used before for a different request.
 pub(super) fn require_same(first: &str, again: &str) -> Result<(), Refusal> {
     if first == again {
         return Ok(());

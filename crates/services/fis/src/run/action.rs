@@ -20,13 +20,13 @@ use crate::world::{Hold, Kind, Sight, Trouble};
 /// The polling intervals while a failover is likely or in progress, and otherwise.
 const POLL_OFTEN: Duration = Duration::from_millis(100);
 const POLL_SELDOM: Duration = Duration::from_millis(500);
-/// A failover is likely for so long after a fault began.
+/// How long after a fault's start a failover is likely, so that the resource is polled often.
 const EVENTFUL: Duration = Duration::from_secs(15);
 /// Longest wait for a resource to recover; shorter once somebody waits for the experiment to stop.
 const RECOVERY_MAX: Duration = Duration::from_secs(600);
 const RECOVERY_WHEN_HALTED_MAX: Duration = Duration::from_secs(60);
 
-/// One action of one experiment.
+/// The execution of one action of an FIS experiment.
 pub(super) struct Performance<'a> {
     pub(super) runner: &'a Runner<'a>,
     pub(super) apis: &'a Apis<'a>,
@@ -35,7 +35,7 @@ pub(super) struct Performance<'a> {
     pub(super) halt: &'a CancellationToken,
 }
 
-/// How an action ended.
+/// The outcome of an FIS experiment's action.
 struct Outcome {
     status: Status,
     reason: String,
@@ -52,7 +52,7 @@ impl Outcome {
     }
 }
 
-/// The result for one resource: a finding, or why its fault did not begin.
+/// An FIS action's result for one resource: its observed effect, or why the fault could not be injected.
 type Hit = Result<Finding, Trouble>;
 
 impl Performance<'_> {
@@ -180,7 +180,7 @@ impl Performance<'_> {
         Ok(Ok(finding))
     }
 
-    /// Polls the resource, and injects the fault. The text says what else the fault hits.
+    /// Polls the resource's initial state, and injects the fault. Also returns a description of what else the fault hits.
     async fn begin(
         &self,
         deed: Deed,

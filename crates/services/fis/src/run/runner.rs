@@ -45,7 +45,7 @@ pub(crate) async fn run(region: Arc<FisRegion>, id: String) {
     }
 }
 
-/// One experiment of one region.
+/// Runs one FIS experiment in one region.
 pub(super) struct Runner<'a> {
     pub(super) region: &'a FisRegion,
     pub(super) id: &'a str,
@@ -79,7 +79,8 @@ impl Runner<'_> {
         self.end(status, &reason).await
     }
 
-    /// Starts each action once those before it have ended. After a halt it waits for those that run.
+    /// Runs the experiment's actions, each once its `startAfter` dependencies have ended. After a stop it waits for the running
+    /// ones.
     async fn perform(
         &self,
         apis: &Apis<'_>,
@@ -229,7 +230,7 @@ impl Runner<'_> {
     }
 }
 
-/// The failure message of an action. If it has failed findings, the reason is omitted, because the verdict lists them.
+/// The failure message of an FIS action. The reason is omitted if a resource failed its check, because the verdict lists those.
 fn failure(name: &str, progress: &Progress) -> String {
     if progress.findings.values().any(|found| !found.has_passed) {
         return format!("The action {name} failed.");

@@ -1,4 +1,4 @@
-//! The other services of a gateway, as one experiment calls them.
+//! The client through which an FIS experiment calls the gateway's other services.
 
 use serde_json::Value;
 

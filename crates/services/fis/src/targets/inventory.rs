@@ -10,15 +10,15 @@ use quorate_wire::client::{CACHES, QueryApi, RDS, Refused, at, text, texts};
 use crate::targets::apis::Apis;
 use crate::world::Kind;
 
-/// A resource that a target may resolve to.
+/// A resource that an FIS experiment's target may select.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Candidate {
     pub(super) id: String,
     pub(super) arn: String,
     pub(super) tags: TagMap,
-    /// The zones that a target's parameter is compared with.
+    /// The resource's Availability Zones, which an FIS target's zone parameter must match.
     pub(super) zones: Vec<String>,
-    /// Of a global table: its other regions.
+    /// For a global table: its other regions.
     pub(super) regions: Vec<RegionName>,
     /// The resource's description, against which filters are evaluated.
     pub(super) described: Value,
@@ -97,7 +97,7 @@ impl Apis<'_> {
                 .query(CACHES, "ListTagsForResource", &asked)
                 .await
             {
-                // A group that is being made or deleted has no tags to show, and no nodes to hit.
+                // Skip a replication group that is being created or deleted: it has no tags to show, and no nodes to hit.
                 Err(e) if is_gone(&e) || e.code.ends_with("State") => continue,
                 listed => listed?,
             };

@@ -1,4 +1,4 @@
-//! Which resources a target means, by AWS's "Targets for AWS FIS".
+//! Resolves an experiment's targets to resources, following AWS's "Targets for AWS FIS".
 
 use std::collections::BTreeMap;
 
@@ -16,13 +16,12 @@ use crate::targets::inventory::Candidate;
 use crate::template::{Plan, Selection, Target};
 use crate::world::{Kind, Trouble};
 
-/// The most resources that one target may resolve to. Each resource is watched on its own, and its finding is kept in the
-/// catalog.
+/// The most resources that one FIS target may select. Each is monitored separately, and its result is kept in the catalog.
 const RESOURCES_MAX: usize = 20;
 /// The most existing resources that an error message lists.
 const NAMED_MAX: usize = 5;
 
-/// The resources of each target that an action uses.
+/// Resolves each FIS target that an action of the experiment uses to its resources.
 pub(crate) async fn resolve(
     apis: &Apis<'_>,
     plan: &Plan,
@@ -57,7 +56,7 @@ pub(crate) async fn resolve(
     Ok(resolved)
 }
 
-/// The ARNs of all resources that a target's tags and filters choose at present, in any zone and number.
+/// The ARNs of all resources that match an FIS target's tags and filters at present, ignoring its zones and selection mode.
 pub(crate) async fn reachable(apis: &Apis<'_>, target: &Target) -> Result<Vec<String>, Refused> {
     let Some(known) = offerings::resource_type(&target.resource_type) else {
         return Ok(Vec::new());
@@ -81,7 +80,7 @@ fn has_traits(target: &Target, candidate: &Candidate) -> bool {
         })
 }
 
-/// Takes the first candidates that match. An error is the rest of a sentence that begins with the target's name.
+/// Selects the first resources that match an FIS target. An error's text continues a sentence that begins with the target's name.
 fn select(
     target: &Target,
     known: &ResourceType,
@@ -107,7 +106,7 @@ fn select(
     let mut found: Vec<&Candidate> = all.iter().filter(matches).collect();
     match target.selection() {
         Some(Selection::Count(count)) => found.truncate(count),
-        // AWS rounds down.
+        // Round the percentage of resources down, as AWS does.
         Some(Selection::Percent(percent)) => found.truncate(found.len() * percent / 100),
         Some(Selection::All) | None => {}
     }
@@ -129,7 +128,7 @@ fn select(
     Ok(resolved.collect())
 }
 
-/// The zones that the target's parameter names; empty for any zone.
+/// The Availability Zones to which an FIS target's parameter restricts it; empty for any zone.
 fn wanted_zones(target: &Target, kind: Kind, zones: &[ZoneName]) -> Result<Vec<ZoneName>, String> {
     let Some(named) = target.parameters.values().next() else {
         return Ok(Vec::new());

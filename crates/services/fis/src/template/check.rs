@@ -179,7 +179,7 @@ fn check_target(name: &str, target: &Target) -> Result<(), Refusal> {
     require(!(by_arn && by_tag), || {
         format!("The target {name} may have resourceArns or resourceTags, but not both.")
     })?;
-    // A target that names nothing would hit every database of its type.
+    // An FIS target that nothing narrows down would hit every database of its resource type.
     let narrows = !target.filters.is_empty() || !target.parameters.is_empty();
     require(by_arn || by_tag || narrows, || {
         format!("The target {name} needs resourceArns or resourceTags.")

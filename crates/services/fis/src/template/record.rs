@@ -10,7 +10,7 @@ use serde_json::Value;
 use quorate_base::UnixMillis;
 use quorate_control::Record;
 
-/// AWS's longest action. Its shortest is a minute; tests here may be quicker.
+/// The longest duration of an FIS action, as at AWS. AWS's minimum of one minute is not enforced, so that tests can be quicker.
 const DURATION_MAX: Duration = Duration::from_secs(12 * 3_600);
 
 /// A template. Id in the catalog: its own, as in `EXT1a2b3c4d5e6f7a8b`.
@@ -20,7 +20,7 @@ pub(crate) struct Template {
     pub(crate) tags: TagMap,
     pub(crate) created_at: UnixMillis,
     pub(crate) updated_at: UnixMillis,
-    /// Tells a repeated request from another one with the same client token.
+    /// The digest of the creating request, which tells a retry from a different request with the same client token.
     pub(crate) request_digest: String,
 }
 
@@ -101,14 +101,14 @@ pub(crate) struct Action {
     pub(crate) description: Option<String>,
     #[serde(default)]
     pub(crate) parameters: BTreeMap<String, String>,
-    /// Names of the plan's targets, by the action's key for them.
+    /// The FIS action's targets: maps each target key of the action to the name of a target in the template.
     #[serde(default)]
     pub(crate) targets: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) start_after: Vec<String>,
 }
 
-/// How many of the matching resources are hit.
+/// An FIS target's selection mode: how many of the matching resources get the fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Selection {
     All,
@@ -129,7 +129,7 @@ impl Plan {
 }
 
 impl Target {
-    /// Parses the target's selection mode; none if it is invalid.
+    /// Parses an FIS target's `selectionMode`: `ALL`, `COUNT(n)` or `PERCENT(n)`. None if it is invalid.
     pub(crate) fn selection(&self) -> Option<Selection> {
         if self.selection_mode == "ALL" {
             return Some(Selection::All);
@@ -144,7 +144,7 @@ impl Target {
 }
 
 impl Action {
-    /// The action's duration; none if it is missing or invalid.
+    /// The FIS action's duration parameter; none if it is missing or invalid.
     pub(crate) fn duration(&self) -> Option<Duration> {
         let text = self.parameters.get("duration")?;
         let read: jiff::SignedDuration = text.parse().ok().filter(|_| text.starts_with('P'))?;
@@ -158,7 +158,7 @@ impl Action {
         asked.is_some_and(|word| word.eq_ignore_ascii_case("true"))
     }
 
-    /// The items of a parameter that is a list.
+    /// The items of an FIS action's parameter whose value is a list.
     pub(crate) fn list(&self, parameter: &str) -> Vec<&str> {
         let text = self.parameters.get(parameter);
         text.map_or_else(Vec::new, |text| text.split(',').map(str::trim).collect())

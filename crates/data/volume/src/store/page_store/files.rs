@@ -165,7 +165,7 @@ impl PageFolder {
     }
 }
 
-/// The writing side of the files.
+/// Appends pages to the page files, and tracks each file's live data.
 pub(super) struct PageFiles {
     folder: PageFolder,
     file_bytes_max: u64,
@@ -273,7 +273,7 @@ impl PageFiles {
         Ok((number, file))
     }
 
-    /// Removes a file. If a crash brings it back, it has no live entry and goes again.
+    /// Removes a page file. If a crash undoes the removal, the file has no live entries and is removed again.
     pub(super) fn remove(&mut self, number: u32) -> io::Result<()> {
         self.usage.remove(&number);
         match fs::remove_file(self.folder.path(number)) {

@@ -152,12 +152,12 @@ impl PageStore {
         })
     }
 
-    /// Makes durable what was committed.
+    /// Syncs the page index's committed batches to disk.
     pub(in crate::store) fn persist(&self) -> Result<(), StoreError> {
         Ok(self.db.sync()?)
     }
 
-    /// All segments of which something is stored, by number; none where the row is damaged.
+    /// The stored metadata of every segment, by segment number; none where its row is corrupt.
     pub(in crate::store) fn metas(&self) -> Result<Vec<(u32, Option<Meta>)>, StoreError> {
         let mut metas = Vec::new();
         for row in self.rows.prefix([META]) {
@@ -210,7 +210,7 @@ impl PageStore {
             .map(read_version)
     }
 
-    /// The pages from `from` on that have a version, each of them once for each. Their contents are not read.
+    /// The page id of each stored version from `from` on, without reading contents. A page with several versions repeats.
     pub(in crate::store) fn pages_stored(
         &self,
         number: u32,
@@ -429,7 +429,7 @@ fn or_damaged(
     }
 }
 
-/// A whole page that starts with these bytes.
+/// Pads these bytes with zeros to a full page.
 pub(in crate::store) fn with_zeros(bytes: &[u8], page_bytes: u32) -> BytesMut {
     let mut page = BytesMut::zeroed(page_bytes as usize);
     let len = bytes.len().min(page.len());

@@ -13,13 +13,13 @@ use super::rows::{
 use crate::protocol::Compressed;
 use crate::store::error::StoreError;
 
-/// The most that all files may take, in hundredths of their live pages before compression.
+/// The limit on the page files' total size, as a percentage of the live pages' uncompressed size.
 const SPACE_PERCENT_MAX: u64 = 115;
 /// A page file with a lower percentage of live data is always rewritten: that frees more than it writes.
 const SPARSE_PERCENT: u64 = 40;
 /// A page file with a higher percentage of live data is never rewritten.
 const DENSE_PERCENT: u64 = 90;
-/// Versions that one batch moves.
+/// Maximum page versions that space reclamation moves in one batch.
 const MOVED_ROWS_MAX: usize = 256;
 
 impl PageStore {

@@ -24,7 +24,7 @@ impl Fixture {
         Fixture::with(Options::default())
     }
 
-    /// Log files of a few entries, none of which is kept for longer than it has to be, and nothing in memory.
+    /// A store with tiny log and page files, short log retention, and no record cache.
     pub(super) fn small() -> Fixture {
         Fixture::with(Options {
             log_file_bytes: 500,
@@ -169,7 +169,7 @@ pub(super) fn image(bytes: &'static str) -> Change {
     Change::Image(Bytes::from(bytes))
 }
 
-/// A page that starts so and goes on with zeros.
+/// A page that begins with this text, padded with zeros.
 pub(super) fn page(start: &str) -> Bytes {
     let mut page = start.as_bytes().to_vec();
     page.resize(PAGE_BYTES as usize, 0);

@@ -10,7 +10,7 @@ fn drop_of(copy: u32) -> Entry {
     Entry::Drop { segment }
 }
 
-/// A segment with three pages, the first one of two records, and a copy of it.
+/// Creates a segment with three pages, the first of them written twice, and clones it.
 fn forked(fixture: &Fixture) {
     fixture.append(vec![
         create(0),
@@ -255,7 +255,7 @@ fn a_page_is_found_in_listed_layers_and_in_those_too_large_to_list() {
     forked(&fixture);
     let mut last = 4;
     for (copy, count) in (2..).zip([many, 0, 300]) {
-        // Each page has the number of its record.
+        // Each record writes the page whose number equals its LSN.
         let records = (last + 1..=last + count).map(|lsn| record(0, lsn, lsn, image("more")));
         fixture.append(records.chain([create(copy)]).collect());
         last += count;

@@ -125,7 +125,7 @@ fn a_power_cut_takes_pages_that_were_not_synced_and_the_log_brings_them_again() 
     for lsn in 1..=20 {
         fixture.append(vec![record(0, lsn, lsn % 3, bytes_at(0, "abc"))]);
     }
-    // The database's writes since it was opened are still in its memory.
+    // The page index has not been synced since it was opened, so a copy of the folder lacks this coalescing.
     fixture.coalesce(0, 20, 20);
     let after = tempfile::tempdir().unwrap();
     copy_folder(fixture.folder.path(), after.path());

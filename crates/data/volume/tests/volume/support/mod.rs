@@ -61,7 +61,7 @@ pub(crate) struct Region {
     pub(crate) layout: Layout,
 }
 
-/// Has a node make its segments and serve them, as a catalog would that remembers what was made.
+/// Makes a node create its segments and serve them, with the test standing in for the catalog.
 async fn arrange(
     host: &SegmentHost,
     layout: &Layout,
@@ -194,7 +194,7 @@ impl Region {
         });
     }
 
-    /// The node of that zone answers nothing any more.
+    /// Simulates a crash of the zone's node.
     pub(crate) fn kill(&mut self, zone: char) {
         let id = self.id(zone);
         self.nodes.get_mut(&id).unwrap().running = None;
@@ -317,7 +317,7 @@ impl Region {
         }
     }
 
-    /// A read view with all that was acknowledged.
+    /// Opens a read view that includes all acknowledged writes.
     pub(crate) async fn view_of(&self, layout: &Layout, id: u64) -> Result<VolumeView, PagesError> {
         let caller = self.caller.clone();
         let layout = layout.clone();
@@ -362,7 +362,7 @@ impl Region {
         tokio::time::timeout(DEADLINE, all).await.unwrap();
     }
 
-    /// Until every segment has the whole log up to `vdl`.
+    /// Waits until every segment has the whole log up to `vdl`.
     pub(crate) async fn wait_for_all(&self, vdl: quorate_volume::protocol::Lsn) {
         for zone in ZONES {
             self.wait_for(|status| status.complete.vdl >= vdl, zone)

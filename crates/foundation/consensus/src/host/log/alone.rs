@@ -1,4 +1,4 @@
-//! Makes a host that does not run the only voter of its groups, after the other voters are lost for good.
+//! Makes a stopped host the only voter of its Raft groups, after the other voters are lost for good.
 
 use std::collections::BTreeSet;
 use std::error::Error;

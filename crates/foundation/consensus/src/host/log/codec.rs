@@ -92,7 +92,7 @@ mod tests {
         assert!(matches!(decode::<u64>(&[]), Err(DecodeError::Format(None))));
     }
 
-    /// Written by hand from the format's description, so that a change of it does not go unseen.
+    /// The expected bytes are written by hand from the format's description, so that any change of the format fails this test.
     #[test]
     fn the_bytes_of_an_entry_are_those_of_format_1() {
         let entry = Entry {

@@ -38,7 +38,7 @@ pub struct Change {
 /// Rows in the order of their keys.
 pub type Rows = Vec<(Vec<u8>, Vec<u8>)>;
 
-/// A simulated disk: what was written is read at once, and may be gone after a crash until it was synced.
+/// A simulated disk. Writes are readable at once, but a crash may lose them until they are synced.
 pub trait LogDisk: Send + Sync {
     /// The row of a key.
     fn get(&self, space: Space, key: &[u8]) -> Option<Vec<u8>>;
@@ -235,7 +235,7 @@ impl Disk {
         }
     }
 
-    /// The keys of all of `meta`.
+    /// All keys of the metadata keyspace.
     pub(crate) fn meta_keys(&self) -> fjall::Result<Vec<Vec<u8>>> {
         match self {
             Disk::Fjall { meta, .. } => meta.iter().map(|row| Ok(row.key()?.to_vec())).collect(),

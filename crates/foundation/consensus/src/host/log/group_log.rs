@@ -148,7 +148,7 @@ impl GroupLog {
         self.state().committed >= Some(entry)
     }
 
-    /// Whether nothing was ever voted for or written.
+    /// Whether this replica has never voted and never written a log entry.
     pub(crate) fn is_fresh(&self) -> bool {
         let state = self.state();
         state.vote.is_none() && state.last.is_none()

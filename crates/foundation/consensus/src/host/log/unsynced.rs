@@ -18,7 +18,8 @@ impl Unsynced {
         self.0.push_back((index, number));
     }
 
-    /// The append that a commit up to `index` has to wait for, if those up to `durable` are synced.
+    /// The sequence number of the append whose fsync a commit up to `index` must wait for, if any. Appends up to `durable` are
+    /// synced.
     pub(super) fn awaited_by(&mut self, index: u64, durable: u64) -> Option<u64> {
         self.0.retain(|(_, number)| *number > durable);
         let mut committed = self.0.iter().filter(|(entry, _)| *entry <= index);

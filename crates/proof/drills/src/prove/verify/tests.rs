@@ -1,4 +1,4 @@
-//! Histories that keep and break each promise.
+//! Tests of the scenario checker, on observations that keep or violate each guarantee.
 
 use quorate_oracle::ledger::Attempt;
 

@@ -67,7 +67,7 @@ impl<'j> Fields<'j> {
         self.get(name).map(|v| number_of(v, "Long")).transpose()
     }
 
-    /// A structure; `shape` is AWS's name for it.
+    /// Reads a field that holds a nested structure; `shape` is AWS's name for its type.
     pub(crate) fn structure(
         &self,
         name: &str,
@@ -77,12 +77,12 @@ impl<'j> Fields<'j> {
         self.get(name).map(read).transpose()
     }
 
-    /// A list of anything.
+    /// Reads a list field, whose elements may have any type.
     pub(crate) fn list(&self, name: &str) -> Result<Option<&'j [Json<'j>]>, ApiError> {
         self.get(name).map(list_of).transpose()
     }
 
-    /// A list of texts; an element that is `null` is `None`.
+    /// Reads a list of strings; a `null` element becomes `None`.
     pub(crate) fn strings(&self, name: &str) -> Result<Option<Vec<Option<&'j str>>>, ApiError> {
         let Some(list) = self.list(name)? else {
             return Ok(None);
@@ -134,7 +134,7 @@ fn boolean_of(value: &Json<'_>) -> Result<bool, ApiError> {
     }
 }
 
-/// A whole number; AWS drops a fraction.
+/// Reads a value as an integer. As at AWS, a fraction is rounded down.
 fn number_of(value: &Json<'_>, class: &str) -> Result<i64, ApiError> {
     match value {
         Json::Integer(value) => Ok(*value),
@@ -169,7 +169,7 @@ fn structure_of<'j>(
     }
 }
 
-/// The error of a scalar of class `class` where the value is something else.
+/// The error for a JSON value that is not of the expected scalar type. `class` is the type's name in AWS's message.
 fn mismatch(value: &Json<'_>, class: &str) -> ApiError {
     let token = match value {
         Json::Null => "NULL_VALUE",

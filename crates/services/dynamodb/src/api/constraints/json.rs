@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 
-/// Values in one body. A body of sixteen megabytes that holds items has at most about three million.
+/// Maximum JSON values in one request body. A 16 MB body of items has at most about three million.
 const VALUES_MAX: usize = 4_000_000;
 
 /// A JSON value.

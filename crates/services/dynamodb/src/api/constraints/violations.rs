@@ -58,7 +58,7 @@ impl Violations {
         self.size(at, length, min, max, || text.to_owned());
     }
 
-    /// The collection must have a size from `min` to `max`; `shown` writes it.
+    /// Records a violation unless the collection's size is from `min` to `max`. `shown` formats the collection for the message.
     pub(crate) fn size(
         &mut self,
         at: &Place<'_>,
@@ -126,7 +126,7 @@ impl Violations {
         self.push(told(value, at, constraint), None, false);
     }
 
-    /// Adds a length or a number that is out of its range.
+    /// Records the violation of a length or range constraint, in the wording of both of AWS's validation layers.
     fn outside(&mut self, value: impl Display, at: &Place<'_>, constraint: &str) {
         let name = at.top_name().filter(|_| self.newer);
         let newer = name

@@ -177,7 +177,7 @@ pub(crate) fn count_failed_condition(context: &Context<'_>, record: &TableRecord
     }
 }
 
-/// The value that a query gives to an attribute of the partition key.
+/// The value that a query's key condition requires for the partition key attribute `name`.
 pub(crate) fn partition_key<'k>(query: &'k KeyCondition, name: &str) -> Option<&'k AttributeValue> {
     query
         .hash

@@ -27,7 +27,7 @@ const KEYS_MAX: usize = 100;
 
 /// The validated part of a `BatchGetItem` request that concerns one table.
 struct Part {
-    /// The name or ARN, as the request has it: callers look for their items under it.
+    /// The table's name or ARN, exactly as in the request, since callers look up their items under it.
     name: String,
     route: Arc<TableRoute>,
     projection: Option<Projection>,
@@ -181,7 +181,7 @@ async fn fetch_all(
     Ok(fetched)
 }
 
-/// One table's contribution to the response.
+/// One table's part of a `BatchGetItem` response: its items, unprocessed keys and consumed capacity.
 #[derive(Default)]
 struct Taken {
     items: Vec<Value>,

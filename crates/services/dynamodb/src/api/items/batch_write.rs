@@ -31,7 +31,7 @@ struct One {
 
 /// One table of the batch.
 struct Part {
-    /// The name or ARN, as the request has it.
+    /// The table's name or ARN, exactly as in the request.
     name: String,
     route: std::sync::Arc<crate::routing::TableRoute>,
     consumed: Consumed,

@@ -4,7 +4,7 @@ use serde_json::{Map, Value, json};
 
 use crate::api::error::ApiError;
 
-/// Why each action cannot be carried out, where there is a reason.
+/// The cancellation reason of each action of a transaction; none for an action that did not fail.
 pub(crate) type Reasons = Vec<Option<ApiError>>;
 
 /// `TransactionCanceledException` with these reasons, each a code and its other fields.

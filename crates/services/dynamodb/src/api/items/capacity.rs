@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 const READ_UNIT_BYTES: u64 = 4_096;
 const WRITE_UNIT_BYTES: u64 = 1_024;
 
-/// `ReturnConsumedCapacity`.
+/// The level of detail that the request parameter `ReturnConsumedCapacity` asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Report {
     None,
@@ -68,7 +68,7 @@ impl Units {
         }
     }
 
-    /// In thousandths of a unit.
+    /// The capacity in thousandths of a unit.
     pub(crate) fn millis(self) -> u64 {
         self.halves * 500
     }
@@ -94,7 +94,7 @@ pub(crate) struct Consumed {
     pub(crate) table: Units,
     pub(crate) local: BTreeMap<String, Units>,
     pub(crate) global: BTreeMap<String, Units>,
-    /// The cost of a batch's refused statements: part of the total, and of neither the table's units nor an index's.
+    /// The capacity consumed by a PartiQL batch's refused statements. It counts in the total, but not for the table or any index.
     pub(crate) refused: Units,
 }
 

@@ -49,16 +49,16 @@ struct Part {
     writes: Vec<WriteOp>,
 }
 
-/// The outcome of one attempt.
+/// The outcome of one attempt at a transaction's two-phase commit.
 enum Tried {
     Committed(Vec<WriteAnswer>),
-    /// Not done: why, for each action that has a reason.
+    /// The transaction was cancelled. Holds each action's cancellation reason, if it has one.
     Cancelled(Vec<Option<NotWritten>>),
-    /// Not done: a partition was moving, or had no leader.
+    /// The transaction was not executed and may be retried: a partition was moving, or had no leader.
     Again(String),
 }
 
-/// Carries out the actions, all or none.
+/// Executes a transaction's writes atomically, by two-phase commit.
 ///
 /// # Errors
 /// `TransactionCanceledException` with a reason for each action; `InternalServerError` when the outcome is unknown.

@@ -71,7 +71,7 @@ pub(crate) async fn get_item(context: &Context<'_>, bytes: &Bytes) -> Result<Vec
     }))
 }
 
-/// `ConsistentRead`.
+/// The read consistency level that the request parameter `ConsistentRead` selects.
 pub(crate) fn freshness(consistent: Option<bool>) -> Freshness {
     if consistent == Some(true) {
         Freshness::Strong

@@ -124,7 +124,7 @@ pub(crate) struct WriteInput {
     pub(crate) return_values_on_condition_check_failure: Option<String>,
 }
 
-/// `GetItem`.
+/// The request body of `GetItem`.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct GetInput {
@@ -177,7 +177,7 @@ pub(crate) struct KeysInput {
     pub(crate) expression_attribute_names: Names,
 }
 
-/// `BatchGetItem`.
+/// The request body of `BatchGetItem`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct BatchGetInput {
@@ -207,7 +207,7 @@ pub(crate) struct DeleteRequestInput {
     pub(crate) key: Option<WireItem>,
 }
 
-/// `BatchWriteItem`.
+/// The request body of `BatchWriteItem`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct BatchWriteInput {
@@ -226,7 +226,7 @@ pub(crate) struct TransactWriteItemInput {
     pub(crate) update: Option<WriteInput>,
 }
 
-/// `TransactWriteItems`.
+/// The request body of `TransactWriteItems`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct TransactWriteInput {
@@ -243,7 +243,7 @@ pub(crate) struct TransactGetItemInput {
     pub(crate) get: Option<GetInput>,
 }
 
-/// `TransactGetItems`.
+/// The request body of `TransactGetItems`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct TransactGetInput {

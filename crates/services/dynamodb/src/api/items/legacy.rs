@@ -168,7 +168,7 @@ pub(crate) fn filter(input: &mut SearchInput) -> Result<Option<Condition>, ApiEr
     Ok(Some(legacy::filter(&conditions, operator)?))
 }
 
-/// `KeyConditions`.
+/// Converts the legacy `KeyConditions` parameter to a query's key condition.
 pub(crate) fn key_condition(
     conditions_given: BTreeMap<String, ConditionInput>,
     hash: &[String],

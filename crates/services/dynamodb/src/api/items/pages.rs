@@ -41,9 +41,9 @@ pub(crate) struct Searched {
     pub(crate) items: Vec<Item>,
     pub(crate) count: u64,
     pub(crate) scanned: u64,
-    /// The size of what was read.
+    /// The size of the rows that this page read, in bytes.
     pub(crate) bytes: u64,
-    /// Units for items that were fetched from the table for rows of a local index.
+    /// The extra read units for the full items that an LSI query fetched from the base table.
     pub(crate) fetched_units: u64,
     pub(crate) last: Option<Item>,
 }

@@ -10,9 +10,9 @@ use crate::model::Projection;
 /// The attributes that a query or scan returns.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Selection {
-    /// Nothing but the count.
+    /// Whether the request returns only a count of items (`Select=COUNT`).
     pub(crate) counts_only: bool,
-    /// Only these paths; none for the whole row.
+    /// The attribute paths to return; none for all attributes of the row.
     pub(crate) paths: Option<Paths>,
     /// Whether an LSI's rows are completed with attributes fetched from the table.
     pub(crate) fetches: bool,
@@ -105,7 +105,7 @@ fn refuse_missing(
     }
 }
 
-/// The first attribute that the index does not hold.
+/// The first requested attribute that the index does not project.
 fn first_missing<'p>(
     source: &Source<'_>,
     projection: &Projection,

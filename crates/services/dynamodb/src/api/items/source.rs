@@ -89,7 +89,7 @@ impl<'a> Source<'a> {
         })
     }
 
-    /// The number of the index whose partitions hold the rows.
+    /// The number of the GSI whose partitions hold the rows, or `IndexNumber::TABLE` for the table and its LSIs.
     pub(crate) fn partitions_of(&self) -> IndexNumber {
         match self.rows {
             Rows::Table | Rows::Local { .. } => IndexNumber::TABLE,

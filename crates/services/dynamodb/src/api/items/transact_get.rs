@@ -29,7 +29,7 @@ use crate::routing::{Position, RouteError};
 
 /// The most rounds of reads. Each round after the second is a retry because an item changed.
 const ROUNDS_MAX: usize = 8;
-/// Pause before another round.
+/// The pause before a transactional read rereads its items, after one of them changed.
 const PAUSE: Duration = Duration::from_millis(5);
 /// The most bytes of items in one response.
 const ANSWER_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -49,7 +49,7 @@ struct Response {
     item: Option<WireItem>,
 }
 
-/// One item that is asked for.
+/// One item that a `TransactGetItems` request asks for.
 #[derive(Debug, Clone)]
 pub(crate) struct Wanted {
     pub(crate) position: Position,

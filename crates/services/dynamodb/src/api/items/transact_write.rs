@@ -49,7 +49,7 @@ struct Output {
     item_collection_metrics: Option<BTreeMap<String, Vec<Value>>>,
 }
 
-/// One action with its table.
+/// One action of a `TransactWriteItems` request, with its table.
 pub(crate) struct Planned {
     pub(crate) table: Arc<TableRoute>,
     pub(crate) key: Item,
@@ -215,7 +215,7 @@ async fn used(context: &Context<'_>, token: &RequestToken) -> Result<Option<Item
     Ok(item.filter(|item| !ledger::has_expired(item, now_s)))
 }
 
-/// The answer to a request that was carried out before.
+/// Answers the idempotent replay of a transaction. Fails if its token was used for a different request.
 async fn repeated(
     context: &Context<'_>,
     planned: &[Planned],

@@ -31,7 +31,7 @@ pub(crate) enum Verb {
     Check,
 }
 
-/// `ReturnValues`.
+/// The item attributes that the request parameter `ReturnValues` asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Returned {
     None,

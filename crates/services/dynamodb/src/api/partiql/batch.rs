@@ -33,7 +33,7 @@ use crate::routing::{RouteError, TableRoute};
 /// The error message for a SELECT that does not specify exactly one key.
 const NOT_BY_KEY: &str = "Select statements within BatchExecuteStatement must specify the primary key in the where clause.";
 
-/// A statement that can be carried out.
+/// A statement of a PartiQL batch that is validated and ready to execute.
 enum Ready {
     Read {
         select: Select,
@@ -100,7 +100,7 @@ pub(super) async fn batch_execute_statement(
     Ok(body(&output))
 }
 
-/// Refuses a batch that names an item twice. Statements that cannot be carried out name none.
+/// Refuses a PartiQL batch that names an item twice. Invalid statements are ignored.
 fn check_distinct(ready: &[Result<Ready, ApiError>]) -> Result<(), ApiError> {
     let mut seen: Vec<(&str, &Item)> = Vec::with_capacity(ready.len());
     for item in ready.iter().flatten().filter_map(Ready::item) {
@@ -116,9 +116,9 @@ fn check_distinct(ready: &[Result<Ready, ApiError>]) -> Result<(), ApiError> {
 
 /// The statements' consumed capacity, by table.
 ///
-/// A statement whose condition fails has cost the write that it was, if another one of its table succeeds: it is in the
-/// table's total and in no part of it. A table where nothing succeeds is not listed, nor is an empty list. AWS does not
-/// document it; captured by dynoxide (its `tests/partiql_index_consumed_capacity`, August 2026).
+/// A statement whose condition fails is charged as a write, if another statement on its table succeeds. That cost counts in the
+/// table's total, but not in its breakdown. A table without a successful statement is omitted, and so is an empty list. AWS does
+/// not document it; captured by dynoxide (its `tests/partiql_index_consumed_capacity`, August 2026).
 #[derive(Default)]
 struct Bill {
     by_table: BTreeMap<String, Consumed>,

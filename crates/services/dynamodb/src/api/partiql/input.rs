@@ -22,7 +22,7 @@ const REQUEST_TOKEN_CHARS_MAX: usize = 36;
 const CAPACITY: &[&str] = &["INDEXES", "TOTAL", "NONE"];
 const ON_FAILURE: &[&str] = &["ALL_OLD", "NONE"];
 
-/// `ExecuteStatement`.
+/// The request body of `ExecuteStatement`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(super) struct ExecuteInput {
@@ -46,7 +46,7 @@ pub(super) struct BatchStatementInput {
     pub(super) return_values_on_condition_check_failure: Option<String>,
 }
 
-/// `BatchExecuteStatement`.
+/// The request body of `BatchExecuteStatement`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(super) struct BatchInput {
@@ -63,7 +63,7 @@ pub(super) struct TransactionStatementInput {
     pub(super) return_values_on_condition_check_failure: Option<String>,
 }
 
-/// `ExecuteTransaction`.
+/// The request body of `ExecuteTransaction`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(super) struct TransactionInput {
@@ -72,7 +72,7 @@ pub(super) struct TransactionInput {
     pub(super) return_consumed_capacity: Option<String>,
 }
 
-/// The values that `?` stand for.
+/// Converts a PartiQL statement's parameters, the values of its `?` placeholders.
 pub(super) fn values(parameters: Option<Vec<WireValue>>) -> Vec<AttributeValue> {
     let parameters = parameters.into_iter().flatten();
     parameters.map(|WireValue(value)| value).collect()

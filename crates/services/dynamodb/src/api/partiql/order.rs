@@ -69,7 +69,7 @@ pub(super) fn arrange(
 }
 
 impl Order {
-    /// Sorts reads by the bytes of their hash and range keys; returns how many hash keys they have.
+    /// Sorts a SELECT's key lookups or queries by partition key and sort key. Returns the number of distinct partition keys.
     fn sort<T>(self, reads: &mut [T], key: impl Fn(&T) -> (Vec<u8>, Vec<u8>)) -> usize {
         reads.sort_by(|a, b| {
             let ((hash_a, range_a), (hash_b, range_b)) = (key(a), key(b));

@@ -26,7 +26,7 @@ pub(super) struct Options {
     pub(super) consistent: Option<bool>,
     /// How many items are read at most.
     pub(super) limit: Option<u32>,
-    /// Where the page before ended.
+    /// The position at which the previous page of results ended.
     pub(super) from: Place,
 }
 
@@ -52,7 +52,7 @@ impl Found {
     }
 }
 
-/// A page of what a SELECT finds.
+/// Executes a SELECT, and returns one page of its results.
 pub(super) async fn run(
     context: &Context<'_>,
     select: &Select,
@@ -260,7 +260,7 @@ impl Reading<'_> {
         }
     }
 
-    /// The items of these keys.
+    /// Looks up the items with these keys, and returns a page of those that match the condition `rest`.
     async fn items(
         &self,
         keys: Vec<Item>,

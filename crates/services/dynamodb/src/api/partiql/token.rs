@@ -17,10 +17,10 @@ use crate::api::error::ApiError;
 /// Bytes of the digest that a token begins with.
 const DIGEST_BYTES: usize = 16;
 
-/// Where a page ended.
+/// The position at which a page of a SELECT's results ended.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(super) struct Place {
-    /// How many reads of the statement are done.
+    /// How many of the SELECT's key lookups or queries are finished.
     pub(super) done: usize,
     /// The key at which the first unfinished read stopped.
     pub(super) last: Option<Item>,

@@ -200,7 +200,8 @@ async fn write_all(
         let name = one.action.position.table.clone();
         by_table.entry(name).or_default().add(&cost);
     }
-    // Reads have an answer each, writes none (captured from AWS by dynoxide, October 2026).
+    // A read transaction returns one response per statement, and a write transaction none (captured from AWS by dynoxide, October
+    // 2026).
     Ok(answer(Vec::new(), &by_table, report, executed.side()))
 }
 

@@ -92,7 +92,7 @@ impl Write {
         }
     }
 
-    /// The item that RETURNING asks for; none when nothing of it is left.
+    /// The attributes that the statement's RETURNING clause asks for; none if there are none to return.
     pub(super) fn returned(&self, answer: WriteAnswer) -> Option<Item> {
         match self.returning? {
             Returning::AllOld => answer.old,

@@ -24,7 +24,7 @@ use crate::api::permissions::{Subject, Touched, tables};
 /// The most tables in a batch, or actions in a transaction.
 const PARTS_MAX: usize = 100;
 
-/// The request parameters that most policies are decided by. Reading only these skips the item.
+/// The few request parameters that suffice to evaluate most IAM policies. Parsing only these skips the item.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Head {

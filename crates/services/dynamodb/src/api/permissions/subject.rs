@@ -33,7 +33,7 @@ pub(crate) struct Subject<'a> {
     pub(crate) index: Option<&'a str>,
 }
 
-/// The parts of a table that an access names.
+/// The items, attributes and other values that a request names, from which its IAM condition keys are built.
 #[derive(Default)]
 pub(crate) struct Touched {
     /// Keys or whole items.

@@ -11,7 +11,7 @@ use crate::api::context::Context;
 use crate::api::error::ApiError;
 use crate::model::{Stream, StreamView, name_of};
 
-/// The stream view types, in the order of AWS's model. Bit 0 of the index means new images, and bit 1 old images.
+/// The stream view types, in the order of AWS's model. In the array index, bit 0 means new images, and bit 1 old images.
 pub(crate) const VIEW_TYPES: [&str; 4] =
     ["KEYS_ONLY", "NEW_IMAGE", "OLD_IMAGE", "NEW_AND_OLD_IMAGES"];
 const ITERATOR_LIFE_MS: u64 = 15 * 60 * 1_000;

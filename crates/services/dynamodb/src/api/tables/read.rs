@@ -16,7 +16,7 @@ const PAGE_MAX: usize = 100;
 const NAME_LENGTH_MIN: usize = 3;
 const NAME_LENGTH_MAX: usize = 255;
 
-/// The table that a request with nothing but a `TableName` is about.
+/// Parses a request whose only parameter is `TableName`, and returns the table's name.
 pub(super) fn named_table<'b>(
     context: &Context<'_>,
     body: &'b Body<'_>,

@@ -60,7 +60,8 @@ pub(in crate::api::tables) async fn export(
         };
         let id = new_id();
         let transfer = asked.transfer(context.table_arn(name), &source.table, Way::Export(export));
-        // See `backups::is_read`.
+        // Rewrite the backup's record unchanged, so that a concurrent check for its readers (`backups::is_read`) gets a write
+        // conflict.
         let txn = Txn::new().replace(&source.backup, &source.backup.record);
         context.catalog().commit(txn.insert(&id, &transfer)).await?;
         Ok(answer(context, &id, &transfer))

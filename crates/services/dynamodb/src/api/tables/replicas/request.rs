@@ -30,7 +30,7 @@ pub(super) struct Action {
 
 pub(in crate::api::tables) struct ReplicaRequest {
     pub(super) actions: Vec<Action>,
-    /// `MultiRegionConsistency`.
+    /// Whether the request's `MultiRegionConsistency` is strong; none if it is absent.
     pub(super) is_strong: Option<bool>,
 }
 

@@ -14,8 +14,8 @@ const DECREASES_FREE: u32 = 4;
 const HOUR_MS: u64 = 60 * 60 * 1000;
 
 impl Change<'_> {
-    /// Changes billing and the table's own throughput. Indexes that a switch of billing needs are checked here and
-    /// changed with the indexes.
+    /// Changes the billing mode and the table's own throughput. The index throughput that a new billing mode requires is checked
+    /// here, but applied later with the other index changes.
     pub(super) fn change_billing(&self, record: &mut TableRecord) -> Result<(), ApiError> {
         let request = self.request;
         let before = record.billing;
@@ -58,7 +58,7 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// From on demand to provisioned: every index needs its own throughput, and the maxima on demand are forgotten.
+    /// Switches from on-demand to provisioned billing. Every GSI needs its own throughput, and the on-demand maxima are cleared.
     fn to_provisioned(&self, record: &mut TableRecord) -> Result<(), ApiError> {
         let given = |name: &str| {
             let mut updates = self
@@ -90,7 +90,7 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// From provisioned to on demand: nothing is reserved any more.
+    /// Switches from provisioned to on-demand billing, and clears the provisioned throughput.
     fn to_on_demand(&self, record: &mut TableRecord) {
         record.billing = Billing::PayPerRequest;
         record.on_demand_since = Some(self.now);

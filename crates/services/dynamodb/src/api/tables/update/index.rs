@@ -136,7 +136,7 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// The definitions in the request, which a new index needs.
+    /// The request's attribute definitions, which a new GSI requires.
     fn definitions(&self, index: &str) -> Result<Vec<AttributeDefinition>, ApiError> {
         match &self.request.attributes {
             Some(requests) => attributes(requests),
@@ -162,7 +162,7 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// Where a global index is in the record.
+    /// The position of the GSI with this name in the table's list of GSIs.
     fn position(&self, name: &str, verb: &str, record: &TableRecord) -> Result<usize, ApiError> {
         let mut indexes = record.global_indexes.iter();
         if let Some(at) = indexes.position(|index| index.name == name) {

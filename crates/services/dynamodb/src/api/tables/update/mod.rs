@@ -59,7 +59,7 @@ pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Val
     Ok(json!({ "TableDescription": table }))
 }
 
-/// A change of one table.
+/// An `UpdateTable` request that is being applied to a table's record.
 struct Change<'a> {
     context: &'a Context<'a>,
     name: &'a str,
