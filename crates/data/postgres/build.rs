@@ -47,7 +47,7 @@ const MODULES: [(&str, &[&str]); 2] = [
         ],
     ),
 ];
-/// As in `modules.rs`.
+/// The major versions of PostgreSQL for which modules are built. They must match those in `modules.rs`.
 const MAJORS: std::ops::RangeInclusive<u32> = 15..=18;
 
 fn main() {
@@ -69,7 +69,7 @@ fn main() {
     }
 }
 
-/// A part of a module as C. A file of SQL becomes a string that has its name in capitals.
+/// Reads one source file of a module as C code. An SQL file becomes a string constant, named after the file in capitals.
 fn read_part(part: &str) -> String {
     let text = fs::read_to_string(Path::new("module").join(part));
     let text = text.expect("the module's sources are there");

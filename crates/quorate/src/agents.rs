@@ -85,7 +85,7 @@ impl Agents {
         ));
     }
 
-    /// Tells the agents, and then `next`, that another node's process has ended.
+    /// Returns a callback for the exit of another node's process. It alerts this node's agents, and then calls `next`.
     pub(crate) fn on_end(&self, next: OnEnd) -> OnEnd {
         let polling = self.rds.lease.polling().clone();
         Arc::new(move |node| {

@@ -29,7 +29,7 @@ pub(crate) struct BackupRow {
     pub(crate) proved_at: Option<UnixMillis>,
     /// How long that trial restore took.
     pub(crate) proved_in_ms: Option<u64>,
-    /// Why the last test failed, or the last step of a table's backup.
+    /// Why the last trial restore failed, or the last step of a table's backup.
     pub(crate) failure: Option<String>,
 }
 

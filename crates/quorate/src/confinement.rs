@@ -53,7 +53,8 @@ pub(crate) fn engine_account(folder: &Path, config: &Config) -> anyhow::Result<E
     Ok(account)
 }
 
-/// Whether the node in `folder` must encrypt the files of encrypted resources, and is not known to be able to.
+/// Whether the node in `folder` must refuse encrypted resources: the configuration requires encrypted storage, and its file system
+/// is not known to support that.
 pub(crate) fn refuses_encrypted(folder: &Path, config: &Config) -> bool {
     config.require_sealed_storage
         && !matches!(

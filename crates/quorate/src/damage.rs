@@ -137,7 +137,7 @@ impl Store {
 
 /// Reports the copies that were set aside, until the operator has removed them.
 pub(crate) async fn report_set_aside(node: PathBuf, lease: Lease) {
-    // The node has just listed this folder, and a warning is no reason to stop.
+    // Ignore listing errors: the node has just listed this folder, and a mere warning is no reason to stop.
     let first = || {
         Store::ALL
             .iter()

@@ -35,7 +35,7 @@ impl LiveDirectory {
             return Ok(vec![Need::anywhere("secretsmanager:GetSecretValue")]);
         }
         let mut needs = self.secrets.needs(&reading, Depth::Keys).await?;
-        // Only the first permission is used via the Data API. The others are for calls that Secrets Manager makes.
+        // Mark only the first permission as used via the Data API. The others are for calls that Secrets Manager makes.
         if let Some(own) = needs.first_mut() {
             *own = own.clone().via("rds-data");
         }

@@ -1,4 +1,4 @@
-//! The engines that this host's nodes run: those in the host's own folders, and those that were added in roots.
+//! The engines that this host's nodes run: those installed on the host, and those added as unpacked images (roots).
 
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
@@ -30,9 +30,9 @@ pub(crate) struct Found {
     pub(crate) engine: &'static str,
     /// As in `17.5`.
     pub(crate) version: String,
-    /// The program, or the folder that it lies in; inside the root, where it has one.
+    /// The engine's executable or its folder. For an engine in an unpacked image, the path is inside that image.
     pub(crate) program: PathBuf,
-    /// The root's folder; none on the host itself.
+    /// The folder of the engine's unpacked image (root); none for an engine installed on the host.
     pub(crate) root: Option<PathBuf>,
 }
 
@@ -51,8 +51,8 @@ impl Found {
         }
     }
 
-    /// The entry by which this engine was added; none for one installed on the host. Its minor version may have moved on since:
-    /// the packages of a root are upgraded in place.
+    /// The registry entry with which this engine was added; none for one installed on the host. Its minor version may differ by
+    /// now, since an unpacked image's packages can be upgraded in place.
     pub(crate) fn entry<'a>(&self, added: &'a [AddedEngine]) -> Option<&'a AddedEngine> {
         let major = |version: &str| version_key(version).first().copied();
         let of_root =
@@ -182,7 +182,7 @@ impl HostEngines {
         Ok(all_of(&databases, &caches))
     }
 
-    /// The engines in a root.
+    /// The engines in an unpacked image (root).
     pub(crate) fn in_root(&self, root: &EngineRoot) -> anyhow::Result<Vec<Found>> {
         let databases = rds::Installs {
             postgres: PostgresInstall::open_in(root)?,
@@ -195,14 +195,15 @@ impl HostEngines {
         Ok(all_of(&databases, &caches))
     }
 
-    /// Why servers in a root are not among its engines.
+    /// Why some servers in an unpacked image (root) cannot be used as engines.
     pub(crate) fn skipped_in(root: &EngineRoot) -> anyhow::Result<Vec<String>> {
         let mut skipped = RedisInstall::skipped_in(root)?;
         skipped.extend(MysqlInstall::skipped_in(root));
         Ok(skipped)
     }
 
-    /// The installations of some engines in the roots that were added for them. A root that cannot be used is logged and skipped.
+    /// The installations of these engines in the unpacked images (roots) that were added for them. An unusable image is logged and
+    /// skipped.
     fn added<I>(
         &self,
         added: &[AddedEngine],
@@ -330,7 +331,7 @@ async fn blocking<T: Send + 'static>(poll: impl FnOnce() -> T + Send + 'static) 
     polled.expect("looking at engines does not panic")
 }
 
-/// The engines that were found; where there are none the node runs all the same, and says so.
+/// Turns "not installed" into a warning and an empty list, so that a node runs even without these engines.
 fn found<T>(found: Result<Vec<T>, EngineError>, without: &str) -> anyhow::Result<Vec<T>> {
     match found {
         Ok(installs) => Ok(installs),
@@ -374,7 +375,7 @@ mod tests {
         assert_eq!(of("postgres", "15.1", Some("/srv/a")), "");
         assert_eq!(of("postgres", "17.5", Some("/srv/b")), "");
         assert_eq!(of("postgres", "17.5", None), "");
-        // A root may hold two engines, of which only one is registered.
+        // An unpacked image may hold two engines, of which only one is registered.
         assert_eq!(of("redis", "8.0.1", Some("/srv/a")), "");
     }
 }

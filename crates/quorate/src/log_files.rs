@@ -59,7 +59,7 @@ pub(crate) async fn find(
             for node in members.filter(|node| zone.is_none_or(|zone| *zone == node.zone())) {
                 let members = layout.node(node).join("members");
                 let folder = members.join(&stored.record.resource_id);
-                // PostgreSQL has only one log, so the node's name identifies it.
+                // PostgreSQL has only one log, so label it with the node's name alone.
                 let name = |name: &str| name.trim_end_matches(" postgres").to_owned();
                 let its = engine_logs(node, &folder);
                 logs.extend(its.map(|(told, path)| (name(&told), path)));

@@ -21,8 +21,8 @@ use crate::agents::AgentParts;
 use crate::notifications::Events;
 use crate::topics::Topics;
 
-/// Starts sending a node's metric samples. A voter also stores a copy of the history. Its maintenance task is returned, because
-/// that depends on the wall clock.
+/// Starts sending a node's metric samples. A catalog voter also stores a copy of the metric history. That store's maintenance task
+/// is returned instead of started, because it depends on the wall clock.
 pub(crate) fn of_node(
     parts: &AgentParts<'_>,
     router: &mut Router,

@@ -119,7 +119,7 @@ impl Own {
             unlock_tables(&folder, &self.data_key)?;
             Ok(PartitionHost::open(host(folder), catalog.clone(), self.caller.clone()).await?)
         };
-        // Unlock first: a locked encrypted folder would hide its damage marker.
+        // Unlock the encrypted folder first: while it is locked, the file that marks it as damaged cannot be seen.
         unlock_tables(&folder.join(Store::Tables.name()), &self.data_key)?;
         Store::Tables.open(folder, open).await
     }
@@ -256,7 +256,7 @@ pub(crate) async fn run(
         anyhow::Ok(())
     };
     let work = work_until_damage(work, damage::watch(&folder, &own, &lease, &config), &stop);
-    // A log may stop while the node still waits for the catalog: a full disk does that.
+    // Watch the node's logs during startup too: a full disk can stop one while the node still waits for the catalog.
     let (store, why) = tokio::select! {
         done = work => { shut_down(tasks, replica.as_ref(), &own).await; return done; }
         stopped = stopped_log(replica.as_ref(), &segments, &dynamodb) => stopped,
@@ -364,7 +364,7 @@ fn spawn_upkeep(
     tasks
 }
 
-/// Delays work that depends on the wall clock until the node has compared its clock.
+/// Delays work that depends on the wall clock until the node has checked its clock against the other nodes'.
 fn after<F: Future<Output = ()>>(
     has_time: &CancellationToken,
     work: F,

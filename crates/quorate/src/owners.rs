@@ -48,7 +48,8 @@ fn complete_here(view: &View, mut need: Need) -> Result<Vec<Need>, CatalogError>
 /// Looks up resources' tags, policies and keys for authorization, in this process's regions and in linked ones.
 pub(crate) struct LinkedOwners {
     regions: BTreeMap<RegionName, (Catalog, Arc<Links>)>,
-    /// ARNs of keys that their regions do not have. Key ids are random, so those never will, and need not be asked again.
+    /// The ARNs of KMS keys that their regions do not have. Key ids are random, so these keys will never exist, and are not looked
+    /// up again.
     absent_keys: Mutex<BTreeSet<String>>,
 }
 

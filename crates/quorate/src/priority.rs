@@ -16,7 +16,8 @@ const NICE: &str = "-10";
 /// Gives this process a session of its own, with a greater CPU share if it has the privileges.
 pub(crate) fn claim_share() {
     match setsid() {
-        // The process was started as a group leader by a service manager, which has given it a session or a control group.
+        // `EPERM` means that a service manager started this process as a group leader, and has already given it a session or a
+        // cgroup.
         Ok(_) | Err(Errno::EPERM) => {}
         Err(error) => {
             tracing::warn!(%error, "the node has no session of its own: it shares CPU time with its parent's session")

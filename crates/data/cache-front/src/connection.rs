@@ -50,8 +50,8 @@ pub(crate) async fn carry(mut client: TcpStream, shared: &Shared) -> io::Result<
 /// A connection's state, as its requests have changed it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Standing {
-    /// The engine's data generation (era) when the connection first accessed data. From then on its replies wait until writes are
-    /// durable.
+    /// The engine's data generation (era) when this connection first accessed data; it rises when the data may have been replaced.
+    /// From then on, the connection's replies wait until writes are durable.
     gated_since: Option<u64>,
     /// When its login runs out.
     ends_at: Option<Instant>,

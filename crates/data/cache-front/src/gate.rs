@@ -114,7 +114,8 @@ pub(crate) async fn keep(shared: Arc<Shared>) {
             Ok(mut probe) => driver.run(&mut probe).await,
             Err(error) => error,
         };
-        // An engine that runs a long script, or has just become a replica, answers with errors.
+        // Reconnect after a pause: an engine that runs a long script, or has just become a replica, answers with errors for a
+        // while.
         tracing::debug!(error = %ended, "the gate connects again");
         gate.wanted.notify_one();
         sleep(RETRY).await;

@@ -149,7 +149,7 @@ impl Meter {
 mod tests {
     use super::*;
 
-    /// The whole seconds that so many small commands take.
+    /// The whole seconds that the rate limiter takes to admit this many small commands.
     async fn seconds_for(meter: &Meter, commands: u64) -> u64 {
         let began = Instant::now();
         for _ in 0..commands {

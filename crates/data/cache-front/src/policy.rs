@@ -29,15 +29,15 @@ pub struct Policy {
 /// The settings of a serverless cache's front proxy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Serverless {
-    /// Hexadecimal digits that the ids of its nodes begin with.
+    /// The hexadecimal prefix of the cluster node ids that are reported to clients.
     pub id: String,
-    /// The host that cluster clients are told, if their TLS handshake names none.
+    /// The host name that cluster-mode clients are given, if their TLS handshake names none (SNI).
     pub host: String,
     /// The main port and the reader port.
     pub ports: [u16; 2],
     /// Whether this member is the primary.
     pub leads: bool,
-    /// The limit of the whole cache.
+    /// The ECPU limit of the whole cache, shared by all its members.
     pub ecpus_per_second: Option<u32>,
     /// The password of agents, replicas and Sentinels.
     pub inner_password: String,
@@ -49,7 +49,8 @@ impl Policy {
     }
 }
 
-/// Takes the user, the password and whether the connection has TLS. Returns the login that the engine gets instead, if any.
+/// A callback that checks a client's login, given the user, the password and whether the connection has TLS. Returns the
+/// credentials to send to the engine instead, if any.
 pub type Logins = Arc<dyn Fn(Option<&[u8]>, &[u8], bool) -> Option<Login> + Send + Sync>;
 
 /// The credentials that the proxy sends to the engine in place of the client's.

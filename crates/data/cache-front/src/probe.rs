@@ -78,7 +78,7 @@ pub(crate) struct Confirmation {
 }
 
 impl Confirmation {
-    /// Whether nothing was written meanwhile but the request for acknowledgements itself.
+    /// Whether the replication stream advanced only by the acknowledgement request itself, so that no client wrote meanwhile.
     pub(crate) fn was_quiet(&self) -> bool {
         self.after.offset == self.offset + GETACK_BYTES
     }

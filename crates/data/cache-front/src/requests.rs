@@ -1,12 +1,13 @@
-//! The requests of a Redis client, read as they pass. Pure.
+//! A streaming parser of a Redis client's requests. Pure.
 //!
-//! Only logins and `CLIENT` commands are held back whole. Whatever is not well formed passes unread from there on, and the engine refuses it.
+//! Only logins and `CLIENT` commands are buffered whole. After malformed input the rest passes through unparsed, and the engine
+//! rejects it.
 
 use crate::policy::Login;
 
 /// The longest line or login that is buffered. The engines refuse longer lines too.
 pub(crate) const HELD_BYTES_MAX: usize = 64 << 10;
-/// `HELLO 3 AUTH user password SETNAME name`
+/// The most words of a Redis login command, as in `HELLO 3 AUTH user password SETNAME name`.
 const LOGIN_WORDS_MAX: usize = 7;
 /// Commands whose replies expose no data, and so bypass the durability gate. Replicas and agents send them while the gate waits
 /// for those replicas.
@@ -23,7 +24,7 @@ type Check<'a> = dyn FnMut(Option<&[u8]>, &[u8]) -> Option<Login> + 'a;
 enum State {
     #[default]
     BetweenCommands,
-    /// So many bytes of an argument are left, and so many arguments after it.
+    /// Inside a command: the bytes left of the current argument, and the number of arguments after it.
     InCommand {
         bytes: usize,
         arguments: usize,
@@ -69,7 +70,7 @@ impl Requests {
         self.held.extend_from_slice(rest);
     }
 
-    /// Returns the number of bytes consumed.
+    /// Parses the next part of the client's input, and returns the number of bytes consumed.
     fn step(
         &mut self,
         all: &[u8],
@@ -164,7 +165,7 @@ pub(crate) fn argument<'b>(rest: &mut &'b [u8], bytes_max: usize) -> Result<&'b 
     Ok(&word[..length])
 }
 
-/// The command that the engine gets in place of a login.
+/// The command that the engine gets instead of a client's login command, if the proxy replaces its credentials.
 fn replaced(words: &[&[u8]], check: &mut Check<'_>) -> Option<Vec<u8>> {
     let (before, user, password, after) = match words {
         [name, password] if is(name, "auth") => (1, None, password, &[][..]),

@@ -1,6 +1,6 @@
 //! The validation error for a request's expressions and values.
 
-/// Why AWS would refuse the request with `ValidationException`; the message is AWS's, word for word.
+/// A request that AWS would reject with `ValidationException`. The message is AWS's, word for word.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct ValidationError {

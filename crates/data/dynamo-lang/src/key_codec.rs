@@ -63,7 +63,7 @@ pub fn decode(kind: ScalarType, bytes: &mut &[u8]) -> Result<AttributeValue, Dam
     })
 }
 
-/// The first bytes that sort after everything that starts with `prefix`; nothing when there are none.
+/// The smallest byte string that sorts after all strings with this prefix; none if there is no such string.
 #[must_use]
 pub fn after_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
     let last = prefix.iter().rposition(|byte| *byte != u8::MAX)?;
@@ -246,7 +246,7 @@ mod tests {
 
     #[test]
     fn a_position_never_changes() {
-        // The first is XXH3's published value for no input.
+        // The first expected hash is XXH3's published value for empty input.
         assert_eq!(hash_position(b""), 0x2D06_8005_38D3_94C2);
         assert_eq!(hash_position(b"quorate"), hash_position(&b"quorate"[..]));
     }

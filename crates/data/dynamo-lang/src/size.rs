@@ -44,9 +44,11 @@ pub fn value_bytes(value: &AttributeValue) -> usize {
     }
 }
 
-/// A number's size: a byte for each two significant digits before the point, and for each two behind it, rounded up on either
-/// side; one more, and one for a minus. The guide says it less exactly: measured to the byte at AWS's limit for items
-/// (`dynamodb-conformance`, `numberByteSize`, August 2026).
+/// A number's size: one byte for each two significant digits before the point and after it, rounded up on each side, plus one, plus
+/// one if negative.
+///
+/// AWS's guide is less exact. This was measured to the byte at AWS's item size limit (`dynamodb-conformance`, `numberByteSize`,
+/// August 2026).
 fn number_bytes(number: &Number) -> usize {
     let digits = number.digits();
     let Some(log) = digits.unsigned_abs().checked_ilog10() else {

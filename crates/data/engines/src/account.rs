@@ -106,8 +106,8 @@ impl EngineAccount {
             uid: owners::IDS.start,
             ..self.clone()
         };
-        // Per-resource uids work only if they can reach the node's folder. An ancestor folder may admit only its owner, the
-        // shared account.
+        // Per-resource uids work only if they can reach the node's folder. An ancestor folder may be open only to its owner, the
+        // engines' shared account.
         confinement.mechanisms.accounts &=
             self.switches && resource.can_reach(&confinement.node).is_ok();
         self.confinement.insert(Arc::new(confinement)).mechanisms
@@ -170,7 +170,7 @@ impl EngineAccount {
         self.gid
     }
 
-    /// Whether engines run as another account than this process.
+    /// Whether engines run as another OS user than this process.
     #[must_use]
     pub fn switches(&self) -> bool {
         self.switches

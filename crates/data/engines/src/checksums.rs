@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-/// The checksums of one run, all under the same snapshot.
+/// The table checksums that were computed in one pass, all under the same database snapshot.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checksums {
     /// The transactions visible in the snapshot, in the engine's notation.
@@ -16,9 +16,9 @@ pub struct Checksums {
     pub parts: Vec<Part>,
     /// Tables that could not be read, as they were locked or took too long.
     pub unread: BTreeSet<String>,
-    /// Whether this round of checksums began with the first table.
+    /// Whether this pass began with the first table, instead of resuming an earlier one.
     pub is_from_start: bool,
-    /// Where the next run goes on; none once the last table was read.
+    /// Where the next checksum pass resumes; none once the last table was read.
     pub next: Option<Rotation>,
 }
 
@@ -37,7 +37,7 @@ pub struct Part {
     pub is_certain: bool,
 }
 
-/// The cursor at which the next checksum run resumes.
+/// The cursor at which the next checksum pass resumes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rotation {
     /// The database's name.
@@ -57,7 +57,7 @@ pub struct Comparison {
     pub different: BTreeSet<String>,
     /// How many tables were too busy or too slow to compare.
     pub left_out: usize,
-    /// Whether the run went from the first table to the last.
+    /// Whether the checksums cover all tables, from the first to the last.
     pub is_whole: bool,
 }
 

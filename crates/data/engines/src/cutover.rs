@@ -81,7 +81,7 @@ pub trait Cutover: Send + Sync {
     /// A position after every commit so far, which a subscriber will reach.
     async fn barrier(&self) -> Result<Position, EngineError>;
 
-    /// Where this promoted replica left its source's log.
+    /// The position in its former source's log at which this replica was promoted.
     async fn fork(&self) -> Result<Position, EngineError>;
 
     /// Starts logical replication from the source. Returns the reason if it is not currently replicating.
@@ -114,6 +114,7 @@ pub trait Cutover: Send + Sync {
     /// The values of the sequences that logical replication does not carry.
     async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError>;
 
-    /// Sets the sequences, and returns once all that this subscriber has applied is as durable as a client's commit.
+    /// Finishes a switchover on the subscriber: sets the sequences, and waits until all applied changes are as durable as a
+    /// client's commit.
     async fn complete(&self, sequences: &[SequenceValue]) -> Result<(), EngineError>;
 }

@@ -26,7 +26,7 @@ pub struct RedisInstall {
     pub version: String,
     /// The engine's executable.
     pub program: PathBuf,
-    /// The program's location: the host or an engine root.
+    /// Where the executable is installed: on the host, or in an unpacked image (engine root).
     pub(crate) place: Place,
 }
 
@@ -45,7 +45,7 @@ pub struct MemcachedInstall {
     pub version: String,
     /// The engine's executable.
     pub program: PathBuf,
-    /// The program's location: the host or an engine root.
+    /// Where the executable is installed: on the host, or in an unpacked image (engine root).
     pub(crate) place: Place,
 }
 

@@ -107,7 +107,7 @@ impl EngineFolder {
         &self.socket
     }
 
-    /// The host folders that must be visible inside an engine root.
+    /// The host folders that must be visible inside an engine's own root file system (unpacked image).
     pub fn shown(&self) -> [&Path; 2] {
         [&self.root, &self.socket]
     }

@@ -20,7 +20,7 @@ pub(crate) const REMOVE_KEY: u32 = 0xC040_6618;
 /// bytes. The key's identifier follows.
 const POLICY_HEAD: [u8; 8] = [2, 1, 4, 3, 0, 0, 0, 0];
 const POLICY_BYTES: usize = 24;
-/// Says that a key is named by its identifier.
+/// The fscrypt key specifier type that names a key by its identifier.
 const BY_IDENTIFIER: u32 = 2;
 
 /// A buffer for the argument of any of the ioctls. The largest is `fscrypt_add_key_arg`: 80 bytes and the key.

@@ -14,9 +14,9 @@ pub struct LogPart {
     pub name: String,
     /// The file's current path.
     pub path: PathBuf,
-    /// Where the part begins.
+    /// The offset in the file at which the byte range begins.
     pub at: u64,
-    /// How long it is.
+    /// The length of the byte range.
     pub bytes: u64,
 }
 

@@ -15,7 +15,7 @@ use crate::logs::bound;
 /// How much of the end of the log an error carries.
 const TAIL_BYTES: u64 = 4096;
 
-/// A log, and where in it the present run begins.
+/// An engine's log file, and the offset at which the output of its latest start begins.
 #[derive(Debug, Clone)]
 pub struct LogTail {
     path: PathBuf,
@@ -79,7 +79,7 @@ impl LogTail {
         EngineError::ExitedEarly { exit, log_tail }
     }
 
-    /// The log's line about a full disk, when this run has written one at its end.
+    /// The log line that reports a full disk, if the tail of the log since the engine's last start has one.
     pub(crate) fn no_space(&self) -> Option<String> {
         let log_tail = self.read();
         let line = log_tail.lines().find(|line| line.contains(NO_SPACE));

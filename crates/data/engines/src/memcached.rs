@@ -1,6 +1,6 @@
-//! One Memcached server: started with arguments alone, asked for its statistics.
+//! One Memcached server: it is configured by command-line arguments alone, and queried for its statistics.
 //!
-//! Memcached has no passwords in AWS's offer either: whoever reaches it may use it.
+//! As at AWS, Memcached has no passwords: every client that reaches it may use it.
 
 use std::ffi::OsString;
 use std::io;
@@ -185,7 +185,7 @@ impl RunningMemcached {
         self.socket.as_deref()
     }
 
-    /// The number of the agent's connections so far.
+    /// The number of connections that were made to read the server's statistics so far.
     #[must_use]
     pub fn polls(&self) -> u64 {
         self.polls.load(Ordering::Relaxed)

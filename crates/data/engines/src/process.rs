@@ -84,7 +84,7 @@ pub struct Launch<'a> {
     pub view: MountView,
 }
 
-/// A started engine, whichever it is.
+/// A started engine process of any kind, under its supervisor.
 #[derive(Debug)]
 pub struct EngineProcess {
     pid: Option<u32>,

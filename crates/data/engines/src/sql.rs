@@ -127,7 +127,7 @@ pub trait SqlServer: Any + Send + Sync {
     /// Updates the server's list of users who keep password logins while others use tokens.
     async fn keep_password_users(&self) -> Result<(), EngineError>;
 
-    /// Whether no client's cancel request can end a commit's wait for the standby.
+    /// Whether the server itself keeps cancel requests from ending a commit's wait for the standby.
     fn guards_commits(&self) -> bool;
 
     /// Forwards a client's cancel request to the server, if that is safe. True if it was forwarded.
@@ -174,7 +174,7 @@ pub trait SqlServer: Any + Send + Sync {
     /// Rebuilds the planner's statistics, which a major upgrade does not carry over.
     async fn gather_statistics(&self) -> Result<(), EngineError>;
 
-    /// Computes table checksums, resuming where the previous run stopped.
+    /// Computes table checksums, resuming where the previous pass stopped.
     async fn checksums(
         &self,
         from: Option<Rotation>,
@@ -188,7 +188,7 @@ pub trait SqlServer: Any + Send + Sync {
     /// that position.
     async fn mark(&self, copy: &str) -> Result<(LogPlace, String), EngineError>;
 
-    /// About `bytes_max` of the log between two positions.
+    /// The byte ranges of the WAL or binlog between two positions, limited to about `bytes_max`.
     async fn log_between(
         &self,
         after: &LogPlace,

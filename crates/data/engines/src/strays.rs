@@ -1,4 +1,4 @@
-//! Clears a data folder of what an earlier run left: processes, and files that point to them.
+//! Clears a data folder of what an earlier server left behind: processes, and files that point to them.
 
 use std::fs::{self, OpenOptions};
 use std::io;

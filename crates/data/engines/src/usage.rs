@@ -96,7 +96,7 @@ impl Usage {
         others.retain(|pid| *pid != first);
         let mut usage = Usage::default();
         let mut shared_bytes = 0.0_f64;
-        // The parent comes first, so that a child that ends meanwhile is not counted twice.
+        // Read the parent process first, so that the CPU time of a child that exits meanwhile is not counted twice.
         for pid in [&first].into_iter().chain(&others) {
             let read = |file| fs::read_to_string(format!("/proc/{pid}/{file}"));
             let (stat, status) = match read("stat").and_then(|stat| Ok((stat, read("status")?))) {

@@ -101,7 +101,7 @@ fn said(output: &Output) -> String {
     String::from_utf8_lossy(&both).trim().to_owned()
 }
 
-/// Asks again and again until the answer is the one wanted.
+/// Polls until the condition holds.
 async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) -> Duration {
     let since = Instant::now();
     while !holds().await {

@@ -70,13 +70,13 @@ impl MysqlHost {
 }
 
 impl RunningMysql {
-    /// Writes a marker with which a smoke test checks replication.
+    /// Creates the database `trial`, with which a smoke test checks replication.
     pub(crate) async fn write_trial_mark(&self) -> Result<(), EngineError> {
         self.run("write to the server", "CREATE DATABASE trial")
             .await
     }
 
-    /// Whether the smoke test's marker has replicated to this server.
+    /// Whether the smoke test's database `trial` has replicated to this server.
     pub(crate) async fn has_trial_mark(&self) -> Result<bool, EngineError> {
         let rows = self
             .ask("query the follower", "SHOW DATABASES LIKE 'trial'")

@@ -123,7 +123,8 @@ impl RunningMysql {
         })
     }
 
-    /// Bytes of log that the server would have removed by now, if an archive that ends at `archived` did not need them.
+    /// Bytes of binlog that are past their normal retention, and are kept only because archiving has reached no further than
+    /// `archived`.
     ///
     /// # Errors
     /// [`EngineError::Io`].

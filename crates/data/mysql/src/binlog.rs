@@ -32,7 +32,7 @@ pub(crate) const MARIADB_CHECKPOINT: u8 = 161;
 pub(crate) const MARIADB_GTID: u8 = 162;
 pub(crate) const MARIADB_PREVIOUS: u8 = 163;
 
-/// The name that MariaDB's transactions have in a [`GtidSet`]: all its servers number them in one sequence.
+/// The server name under which a [`GtidSet`] keeps MariaDB's transactions: all MariaDB servers share one sequence of numbers.
 pub(crate) const ONE_SEQUENCE: &str = "";
 
 /// The binlog files in a data folder, oldest first.
@@ -204,8 +204,7 @@ impl LogReader {
         Ok(statement(self.body()?))
     }
 
-    /// Whether the present event of a relay log rotates its source's binlog to the file `name`, or to another. None for other
-    /// events.
+    /// For a relay log event that rotates the source's binlog: whether it rotates to the file `name`. None for other events.
     pub(crate) fn turns_to(&mut self, name: &str) -> io::Result<Option<bool>> {
         if self.read.get(4) != Some(&ROTATE) {
             return Ok(None);
@@ -290,8 +289,8 @@ impl LogReader {
         Ok(false)
     }
 
-    /// Visits each statement between here and `end`. A reader that is at a file's start passes over the first `known`
-    /// transactions of the whole log.
+    /// Visits each statement up to the position `end`. A reader at a file's start skips transactions among the first `known` of the
+    /// whole binlog.
     pub(crate) fn each_statement(
         &mut self,
         end: u64,

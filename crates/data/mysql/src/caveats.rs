@@ -13,7 +13,8 @@ use crate::words::Words;
 
 /// The comment on the `DROP` that MariaDB logs when a `CREATE OR REPLACE TABLE` drops the old table and then fails.
 const FAILED_REPLACEMENT: &[u8] = b"/* Generated to handle failed CREATE OR REPLACE */";
-/// The routines whose definer lacks a privilege on them. An applier would have granted it.
+/// Queries for a stored routine whose definer lacks privileges on it. A replica's applier would have granted them, and so would
+/// differ.
 const UNGRANTED: &str = "SELECT 1 FROM mysql.proc p JOIN mysql.user u ON CONCAT(u.User, '@', u.Host) = BINARY p.definer \
     WHERE p.db NOT IN ('mysql', 'sys') AND 'N' IN (u.Execute_priv, u.Alter_routine_priv) \
     AND NOT EXISTS (SELECT 1 FROM mysql.db d WHERE d.User = u.User AND d.Host = u.Host AND p.db LIKE d.Db \

@@ -22,7 +22,7 @@ const PART_ROWS_MAX: u64 = 50_000;
 const SLOW_MAX: Duration = Duration::from_secs(600);
 /// A delay for statements to become visible: MariaDB logs some shortly before other sessions see their effect.
 const SETTLE: Duration = Duration::from_millis(200);
-/// How often MySQL's snapshot is taken anew, if a transaction was being committed meanwhile.
+/// The most attempts at a consistent snapshot on MySQL. It is retaken if a transaction was being committed meanwhile.
 const ATTEMPTS_MAX: u32 = 50;
 
 pub(crate) const SESSION: &str =
@@ -56,7 +56,7 @@ struct Reader {
 }
 
 impl RunningMysql {
-    /// Checksums tables until the deadline, resuming where the previous run stopped.
+    /// Checksums tables until the deadline, resuming where the previous call stopped.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Timeout`], [`EngineError::Io`].
@@ -74,7 +74,7 @@ impl RunningMysql {
             seen: reader.hold(flavour).await?,
             ..Checksums::default()
         };
-        // MySQL cannot tell which of the transactions that were being committed the snapshot has.
+        // Record the binlog's end: MySQL cannot tell which of the transactions that were committing are in the snapshot.
         let unsure_until = match flavour {
             Flavour::Mariadb => None,
             Flavour::Mysql => Some(self.log_end("").await?),

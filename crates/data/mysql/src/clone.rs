@@ -102,7 +102,7 @@ fn is_of_other_engine(data: &Path, path: &Path) -> bool {
     if path.parent() == Some(data) {
         return path.is_dir() && !name.starts_with('#');
     }
-    // The logs that the server keeps as tables cannot be locked.
+    // Exclude the server's log tables, which cannot be locked.
     let is_server_log = path.starts_with(data.join("mysql")) && name.contains("_log.");
     !is_server_log
         && !name.starts_with('#')

@@ -21,7 +21,7 @@ const REMOVE: u8 = b'D';
 /// Maximum length of a path in the stream, far above the server's own limit.
 const PATH_BYTES_MAX: u64 = 4096;
 const BLOCK_BYTES: u64 = 1 << 20;
-/// How far reading may be ahead of storing: blocks of one file, and files.
+/// How far reading the stream may run ahead of storing it: in blocks of one file, and in files.
 const BLOCKS_AHEAD: usize = 16;
 const FILES_AHEAD: usize = 4;
 

@@ -33,7 +33,7 @@ pub(crate) fn has_memory_tables(data: &Path) -> io::Result<bool> {
     Ok(data.join(CLONED).exists() || any_table_file(data, defines_memory_table)?)
 }
 
-/// Writes a marker file if a server that started on a clone has MEMORY tables.
+/// Records in a file of the data folder that a cloned server has MEMORY tables, if it does.
 pub(crate) async fn note_in_clone(server: &RunningMysql) -> Result<(), EngineError> {
     if is_any_left(server).await? {
         let note = server.paths().data().join(CLONED);
@@ -42,7 +42,7 @@ pub(crate) async fn note_in_clone(server: &RunningMysql) -> Result<(), EngineErr
     Ok(())
 }
 
-/// Removes the MEMORY tables marker once all such tables are dropped, so that later starts apply the binlog strictly again.
+/// Removes the file that flags MEMORY tables once all of them are dropped, so that later starts apply the binlog strictly again.
 pub(crate) async fn forget_dropped(server: &RunningMysql) -> Result<(), EngineError> {
     let note = server.paths().data().join(CLONED);
     if note.exists() && !is_any_left(server).await? {
@@ -61,7 +61,8 @@ async fn is_any_left(server: &RunningMysql) -> Result<bool, EngineError> {
 /// Whether a file defines a MEMORY table. Reads MariaDB's `.frm` files, and the `.sdi` files that MySQL has for tables outside
 /// InnoDB.
 fn defines_memory_table(file: &Path) -> io::Result<bool> {
-    /// `legacy_db_type` of `handler.h`, and where a `.frm` file has that of the table and of its partitions.
+    /// The MEMORY engine's `legacy_db_type` (`handler.h`), and the offsets at which a `.frm` file has the engine of the table and
+    /// of its partitions.
     const HEAP: u8 = 6;
     const ENGINE_AT: [usize; 2] = [3, 61];
     match file.extension().and_then(|ending| ending.to_str()) {

@@ -23,7 +23,7 @@ const DOING: &str = "restore the service's accounts";
 /// grant tables.
 const LOST_FOR: Duration = Duration::from_secs(3);
 
-/// The administrator's account for one run of a server. Each server has its own, and logs nothing of it.
+/// The administrator's account, valid until the server restarts. Each server has its own, which is not written to the binlog.
 pub(crate) struct AdminAccount {
     flavour: Flavour,
     hash: String,
@@ -64,7 +64,7 @@ impl AdminAccount {
     /// A query that returns a row while the account is unchanged.
     fn question(&self) -> String {
         let is_whole = match self.flavour {
-            // The lower 30 bits are the privileges that every version has.
+            // Check that the account has all privileges. The lower 30 bits of `access` are those that every version has.
             Flavour::Mariadb => format!(
                 "mysql.global_priv WHERE JSON_VALUE(Priv, '$.authentication_string') = '{}' \
                  AND ~CAST(JSON_VALUE(Priv, '$.access') AS UNSIGNED) & 1073741823 = 0 \

@@ -80,7 +80,7 @@ pub(crate) fn is_of_characters(name: &str) -> bool {
     is_set || name.starts_with("collation_") || name == "default_collation_for_utf8mb4"
 }
 
-/// A parameter's name in the configuration file; none for one that is set once the server runs. A server passes over a `loose`
+/// A parameter's name in the configuration file; none for one that is set at runtime. The prefix `loose` makes a server ignore an
 /// option that it does not know.
 pub(crate) fn option_name(name: &str, value: &str) -> Option<String> {
     match name {

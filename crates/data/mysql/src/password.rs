@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn a_hash_is_what_mariadb_computes() {
-        // MariaDB's manual, `PASSWORD()`.
+        // The test vector is from MariaDB's manual, under `PASSWORD()`.
         let hash = password_hash("notagoodpwd");
         assert_eq!(hash, "*3A70EE9FC6594F88CE9E959CD51C5A1C002DC937");
         assert!(PasswordHash::parse(&hash).is_ok());
@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn a_digest_is_what_mysql_computes() {
-        // From `mysql.user` of MySQL 8.4.2.
+        // The test vector is from `mysql.user` of MySQL 8.4.2.
         let salt = hex::decode("010A36623F145728150156284B3F153D631A480A").unwrap();
         let digest = sha256_crypt(b"A much longer password than the digest is, 2026", &salt);
         assert_eq!(digest, "uBw9hJ0Ri31MvJpHNK5eerNTW/ggEysy7q5Pkz6ifF0");

@@ -202,8 +202,8 @@ impl MysqlPaths {
         self.data().join("ibdata1").is_file() && self.data().join("mysql").is_dir()
     }
 
-    /// Makes ready for a start: no process of an earlier run, no socket, no temporary file. Also removes the relay log, unless
-    /// the server has acknowledged its events.
+    /// Prepares for a server's start: kills leftover processes, and removes sockets and temporary files. Also removes the relay
+    /// log, unless the server has acknowledged its events.
     pub(crate) async fn clear(
         &self,
         account: &EngineAccount,

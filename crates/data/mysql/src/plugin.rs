@@ -252,7 +252,7 @@ fn unmet_need(host: &MysqlHost, plugin: &Path) -> io::Result<Option<String>> {
     let plugin = plugin.to_string_lossy();
     let preload = format!("LD_PRELOAD={plugin}");
     let server = install.server.to_string_lossy();
-    // The server options make the run harmless if the loader ignores the trace request and executes the program.
+    // `--version` makes the command harmless if the loader ignores `LD_TRACE_LOADED_OBJECTS` and executes the server.
     let args = [
         "LD_TRACE_LOADED_OBJECTS=1",
         &preload,

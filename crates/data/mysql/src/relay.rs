@@ -1,4 +1,4 @@
-//! Chooses the transactions of an archived binary log that a copy lacks, and writes them as relay logs for the server's applier.
+//! Selects from an archived binlog the transactions that a restored copy lacks, and writes them as relay logs for its applier.
 //!
 //! Invariants
 //! - A transaction is written whole or not at all, once, and in the order of the log.
@@ -44,7 +44,7 @@ pub struct BinlogFile {
 pub(crate) enum Until {
     /// At a point in time; without one, at the log's end.
     PointInTime(Option<UnixMillis>),
-    /// Before the first transaction that is not in the set.
+    /// The replay stops before the first transaction that is not in this GTID set.
     Seen(GtidSet),
 }
 
@@ -60,7 +60,7 @@ pub(crate) struct Relay {
     seen: Option<GtidSet>,
     /// The names of the files, in order.
     pub(crate) files: Vec<String>,
-    /// The transactions that the copy has once they are applied.
+    /// The GTIDs that the restored copy will have once these relay logs are applied.
     pub(crate) reached: GtidSet,
     /// The number of transactions that end in `ROLLBACK` after non-transactional changes. MariaDB's applier does not always count
     /// these.

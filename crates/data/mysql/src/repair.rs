@@ -54,7 +54,7 @@ pub(crate) async fn repair_tables(server: &RunningMysql) -> Result<(), EngineErr
 /// Whether a MyISAM or Aria index file was left open. Reads the file directly, since an SQL query would make MariaDB open every
 /// table.
 fn is_open_index(file: &Path) -> io::Result<bool> {
-    /// Where the head of an index file counts the writers that have not closed it.
+    /// The offset, in a MyISAM or Aria index file's header, of the count of writers that have not closed it.
     const OPEN_COUNT_AT: u64 = 24;
     let is_index = file
         .extension()

@@ -112,7 +112,7 @@ impl MysqlServer {
             // No doublewrite buffer is needed: a copy whose replay is interrupted is discarded.
             doublewrite: false,
             in_order: false,
-            // Applied transactions go into its own binlog, which determines where later transactions are numbered from.
+            // Log the replayed transactions in the copy's own binlog, which determines the GTIDs of later transactions.
             replicates: true,
             pair: Pair::Apart,
         };

@@ -257,7 +257,7 @@ impl RunningMysql {
         let answers = self.flavour().word("rpl_semi_sync_slave_enabled");
         self.run(doing, &format!("SET GLOBAL {answers} = 0"))
             .await?;
-        // Clear the divergence marker: as the primary, this server's data is authoritative.
+        // Remove the file that flags the data as diverged: as the primary, this server's data is authoritative.
         durable::remove(&self.paths.data().join(DIFFERS)).map_err(EngineError::io(doing))?;
         if self.lacks_memory_rows {
             memory_tables::empty_all(self).await?;

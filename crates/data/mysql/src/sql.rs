@@ -20,7 +20,7 @@ use crate::{
 /// Bytes of the administrator's password, which each start makes anew.
 const ADMIN_PASSWORD_BYTES: usize = 24;
 
-/// Generates a random administrator password, valid for one run of a server.
+/// Generates a random administrator password, valid until the server restarts.
 #[must_use]
 pub fn admin_password() -> String {
     let mut bytes = [0; ADMIN_PASSWORD_BYTES];
@@ -61,7 +61,7 @@ impl SqlServer for RunningMysql {
     }
 
     async fn reload_certificates(&self) -> Result<(), EngineError> {
-        // Neither statement is logged for followers.
+        // Neither statement is written to the binlog, so replicas do not run it.
         let reload = match self.flavour() {
             super::Flavour::Mariadb => "FLUSH LOCAL SSL",
             super::Flavour::Mysql => "ALTER INSTANCE RELOAD TLS",

@@ -40,7 +40,7 @@ const OF_MARIADB: Settings = &[
     ("innodb_checksum_algorithm", "full_crc32"),
     ("plugin_maturity", "stable"),
     ("skip_slave_start", "ON"),
-    // See `standby`.
+    // Semi-synchronous replication never falls back to asynchronous mode by itself (see the module `standby`).
     ("rpl_semi_sync_master_timeout", FOREVER_MS),
     ("rpl_semi_sync_master_wait_no_slave", "ON"),
     ("rpl_semi_sync_master_wait_point", "AFTER_SYNC"),
@@ -58,8 +58,8 @@ const OF_MARIADB: Settings = &[
     ("old_passwords", "0"),
     // Passwords are set by their hashes, which a policy that users have installed cannot validate.
     ("strict_password_validation", "OFF"),
-    // Since 11.4 a server keeps every binary log until a follower has come, which a cluster without readers never sees. Older
-    // ones pass over what is `loose` and unknown to them.
+    // From 11.4 on, MariaDB purges no binlog until a replica has connected, which never happens in a cluster without readers. Older
+    // versions ignore the unknown `loose` option.
     ("loose_slave_connections_needed_for_purge", "0"),
 ];
 

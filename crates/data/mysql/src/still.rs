@@ -80,7 +80,7 @@ impl RunningMysql {
             copy_tree(&from, &to, |file| is_log(&from, file))?;
             let last = log_files(&from)?.pop().unwrap_or_default();
             add_log(&from, &to, &last, fs::metadata(from.join(&last))?.len())?;
-            // Check that the server is still paused: resuming a zone also resumes it.
+            // Check that the server stayed paused during the copy: resuming a paused zone would resume the server too.
             if stands(pid)? {
                 Ok(())
             } else {
@@ -90,8 +90,8 @@ impl RunningMysql {
         copied.await.map_err(EngineError::io(doing))
     }
 
-    /// Waits for statements that change non-transactional tables, and holds further ones back while the session lasts. No
-    /// recovery undoes half of such a statement, and the log would bring all of it again.
+    /// Waits for statements that change non-transactional tables, and blocks further ones while the returned session lasts. Crash
+    /// recovery cannot undo half of such a statement, and the binlog would replay all of it.
     async fn settle_tables(&self) -> Result<AdminConnection, EngineError> {
         let locks = match self.flavour() {
             Flavour::Mariadb => ["START", "BLOCK_COMMIT"]
@@ -135,7 +135,7 @@ impl RunningMysql {
     }
 }
 
-/// Copies files and folders, but for those that are left out. The folder that contains the destination is not copied.
+/// Copies a folder recursively, except for the files that the predicate excludes, and the folder that contains the destination.
 pub(crate) fn copy_tree(
     from: &Path,
     to: &Path,

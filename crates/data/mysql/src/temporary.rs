@@ -46,7 +46,7 @@ pub(crate) async fn measure(server: &RunningMysql) -> Result<TemporaryFiles, Eng
         .map_err(EngineError::io("measure temporary files"))
 }
 
-/// Bytes of the files that a process has removed from a folder `tmp`, and holds open.
+/// The total size of a process's open but deleted files in a `tmp` folder.
 fn nameless_bytes(pid: u32) -> io::Result<u64> {
     let mut bytes = 0;
     for open in fs::read_dir(format!("/proc/{pid}/fd"))? {
@@ -107,7 +107,8 @@ pub(crate) async fn end_working_sessions(server: &RunningMysql) -> Result<usize,
             Err(error) => return Err(error),
         }
     }
-    // A killed statement finishes the extension of a file that it has begun. That growth must not be blamed on the next statement.
+    // Wait for the killed sessions to end. A killed statement may still finish extending a file, and that growth must not be blamed
+    // on the next statement.
     let ending = format!(
         "SELECT id FROM information_schema.processlist WHERE id IN ({})",
         ended.join(", ")

@@ -106,7 +106,8 @@ impl Tables {
 /// A time zone's offsets and transitions, as the server's tables store them.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct Changes {
-    /// Seconds from UTC, whether that is summer time, and how it is called. The first one is in force at the beginning.
+    /// The offset types: seconds from UTC, whether it is daylight saving time, and the abbreviation. The first type applies before
+    /// any transition.
     kinds: Vec<(i32, bool, String)>,
     /// The transitions: the second at which each starts, and the index of its offset type.
     at: Vec<(i64, usize)>,

@@ -94,7 +94,7 @@ pub(crate) fn is_unrepeatable(flavour: Flavour, statement: &[u8]) -> bool {
             "serial" if adds && next != "(" && is_column_name(&previous) => return true,
             "default" => in_default = adds && flavour == Flavour::Mariadb,
             "next" | "previous" if in_default && next == "value" => return true,
-            // With `sql_mode = ORACLE` it is `sequence.nextval`.
+            // With `sql_mode = ORACLE`, a sequence's next value is written as `sequence.nextval`.
             "nextval" if in_default => return true,
             name if in_default && is_called && FUNCTIONS.contains(&name) => return true,
             _ => {}

@@ -260,7 +260,7 @@ fn options_of(help: &str) -> BTreeMap<String, String> {
     entries.collect()
 }
 
-/// The names that `time_zones` loads, and offsets.
+/// The allowed values of `time_zone`: the IANA zone names, `SYSTEM`, and UTC offsets in quarter hours.
 fn time_zones() -> Vec<String> {
     let quarters = (-12 * 4..=13 * 4).map(|quarter: i32| {
         let sign = if quarter < 0 { '-' } else { '+' };

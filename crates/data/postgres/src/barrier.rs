@@ -46,7 +46,8 @@ pub fn waits_from_start(version: EngineVersion) -> bool {
     version.minor >= since
 }
 
-/// The configuration, with the synchronous standby to go back to.
+/// Holds the configuration lock during the sync barrier, and restores the previous synchronous standby unless the barrier
+/// completes.
 struct Undo<'a> {
     server: &'a RunningPostgres,
     held: MutexGuard<'a, PostgresConfig>,

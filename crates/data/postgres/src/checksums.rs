@@ -13,9 +13,9 @@ use crate::running::RunningPostgres;
 const DOING: &str = "take checksums";
 /// Pages in one checksummed range: 8 MiB. A user's `ALTER TABLE` waits for at most one range.
 const PART_PAGES: i64 = 1_024;
-/// Maximum databases in one checksum run. Each takes a connection that users may need.
+/// The most databases that are checksummed in one pass. Each takes a connection that users may need.
 const DATABASES_MAX: i64 = 8;
-/// How often the databases' snapshots are taken anew, if a transaction has ended between them.
+/// The most attempts to take identical snapshots of all databases. They differ if a transaction ends between two of them.
 const ATTEMPTS_MAX: u32 = 20;
 
 const DATABASES: &str = "SELECT datname::text FROM pg_database
@@ -53,7 +53,7 @@ struct Reader {
 }
 
 impl RunningPostgres {
-    /// Checksums tables, resuming where the previous run stopped. Stops at the deadline, or when it blocks a user.
+    /// Checksums tables, resuming where the previous call stopped. Stops at the deadline, or when it blocks a user.
     ///
     /// # Errors
     /// [`EngineError::Sql`].

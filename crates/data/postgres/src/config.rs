@@ -74,7 +74,7 @@ pub struct PostgresConfig {
     pub waits_for_upstream: bool,
     /// The application name of the follower that each commit waits for.
     pub synchronous_standby: Option<String>,
-    /// Whether pages go to the log whole after each checkpoint. Off only where a crash cannot leave half a page behind.
+    /// PostgreSQL's `full_page_writes`. It is off only where a crash cannot tear a page.
     pub full_page_writes: bool,
     /// Whether the server is an Aurora-style standby, which shares its primary's data files (`shared_standby`).
     pub shares_files: bool,
@@ -218,7 +218,8 @@ impl PostgresConfig {
             // With `open_datasync`, a WAL write and its sync take one FUSE request.
             ("wal_sync_method", "open_datasync"),
         ];
-        // Keep no extra WAL on the standby: it would need a private copy of each segment that the primary has removed.
+        // Keep no extra WAL on a standby that shares its primary's files: it would need a private copy of each segment that the
+        // primary has removed.
         let following = self.upstream.as_ref().map(|_| ("wal_keep_size", "0"));
         let settings = always
             .into_iter()

@@ -19,8 +19,8 @@ pub struct ControlData {
     pub min_recovery_end: WalPosition,
     /// The size of a file of the log.
     pub segment_bytes: u64,
-    /// The settings of the primary that a follower's must not be below, under the names of the configuration file
-    /// (PostgreSQL's manual, "Hot Standby", "Administrator's Overview").
+    /// The primary's limits, such as `max_connections`, that a standby must at least match, by their names in the configuration
+    /// file (PostgreSQL's manual, "Hot Standby", "Administrator's Overview").
     pub floors: BTreeMap<String, u64>,
 }
 

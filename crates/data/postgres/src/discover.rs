@@ -36,7 +36,7 @@ const ROOT_BINS: [&str; 4] = [
 /// Where libraries lie beside the folder of programs: Debian's and Red Hat's packages, and a build of one's own.
 const LIBRARY_FOLDERS: [&str; 3] = ["lib", "lib/postgresql", "lib64/postgresql"];
 
-/// A message that the server has only where it was built with LDAP (`auth.c`).
+/// A string that the server's executable contains only if it was built with LDAP support (`auth.c`).
 const OF_LDAP: &[u8] = b"could not initialize LDAP";
 
 /// An engine's version: `15.18`.
@@ -146,7 +146,7 @@ impl PostgresInstall {
         })
     }
 
-    /// Whether the server was built with LDAP: without it, a rule that names it keeps the server from starting.
+    /// Whether the server was built with LDAP. Without it, an `ldap` rule in `pg_hba.conf` keeps the server from starting.
     #[must_use]
     pub fn asks_directories(&self) -> bool {
         self.asks_directories

@@ -26,7 +26,7 @@ use crate::tools::PostgresTools;
 struct Module {
     name: &'static str,
     source: &'static str,
-    /// The precompiled module for each major version; empty if Quorate was built without a C compiler.
+    /// The precompiled module for each major version of PostgreSQL; empty if Quorate was built without a C compiler.
     built: [(u32, &'static [u8]); 4],
     /// The feature that users lose if the module is unavailable.
     loss: &'static str,
@@ -105,7 +105,7 @@ impl Modules {
     }
 }
 
-/// The versions whose interfaces the sources were checked against.
+/// The major versions of PostgreSQL against whose internal interfaces the modules' sources were checked.
 pub const MAJORS: std::ops::RangeInclusive<u32> = 15..=18;
 /// The C compilers to try, in order, if `CC` is not set.
 const COMPILERS: [&str; 2] = ["cc", "gcc"];
@@ -177,7 +177,7 @@ impl Module {
 /// Where a module comes from.
 enum Origin<'a> {
     Carried(&'a [u8]),
-    /// The source, and the server's major version.
+    /// The module is compiled on this host, from this source and for this major version.
     Compiler(&'a str, u32),
 }
 

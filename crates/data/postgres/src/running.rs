@@ -37,7 +37,7 @@ pub struct RunningPostgres {
     pub(crate) admin: AdminConnections,
     /// The settings that the last reload rejected, with the reasons.
     pub(crate) refused: Mutex<BTreeMap<String, String>>,
-    /// The settings that wait for a restart, with the time of the reload that they were read after.
+    /// The configuration's load time, and the settings that were pending a restart as of that load.
     pending: Mutex<(String, Vec<String>)>,
     /// When a follower was last seen to have applied all that it knew of.
     pub(crate) caught_up_at: Mutex<Option<Instant>>,

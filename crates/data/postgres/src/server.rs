@@ -85,13 +85,12 @@ impl PostgresServer {
         Ok(running)
     }
 
-    /// Starts the server and returns while it may still recover, so that the caller can renew the lease meanwhile. The
-    /// configuration is written; processes and files of an earlier run are cleared away.
+    /// Starts the server and returns while it may still recover, so that the caller can renew the lease meanwhile. It first writes
+    /// the configuration, and removes an earlier server's leftover processes and files.
     ///
     /// # Errors
-    /// [`EngineError::DataUnusable`], [`EngineError::AlreadyServed`], [`EngineError::Parameter`],
-    /// [`EngineError::ExitedEarly`] when the program could not be started at all,
-    /// [`EngineError::Io`].
+    /// [`EngineError::DataUnusable`], [`EngineError::AlreadyServed`], [`EngineError::Parameter`], [`EngineError::ExitedEarly`] when
+    /// the program could not be started at all, [`EngineError::Io`].
     pub async fn launch(
         &self,
         config: PostgresConfig,

@@ -13,8 +13,8 @@ use crate::running::RunningPostgres;
 /// # Errors
 /// [`EngineError::Sql`].
 pub async fn describe_settings(client: &Client) -> Result<Vec<SettingInfo>, EngineError> {
-    // Developer options count as unmodifiable, since they disable checks or stop the server. The two that force parallel plans
-    // are exempt. As at AWS, a description begins with the unit.
+    // Report developer options as unmodifiable, since they disable checks or stop the server; the two that force parallel plans are
+    // exempt. As at AWS, a description begins with the setting's unit.
     const QUERY: &str = "
         SELECT name, CASE WHEN category = 'Developer Options' AND name NOT LIKE '%parallel%' THEN 'internal' ELSE context END,
                vartype, min_val, max_val, coalesce(enumvals, '{}'), concat_ws(' ', '(' || unit || ')', short_desc, extra_desc)

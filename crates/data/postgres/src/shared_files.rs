@@ -24,7 +24,7 @@ pub fn is_log(path: &str) -> bool {
         .is_some_and(|name| is_hex(name.trim_end_matches(".history")))
 }
 
-/// Whether each change of a file's pages raises their LSN: a relation's main fork.
+/// Whether a file's pages have an LSN that rises with each change, which holds for a relation's main fork.
 #[must_use]
 pub fn has_versions(path: &str) -> bool {
     fork_of(path) == Some("")

@@ -2,7 +2,7 @@
 
 use quorate_engines::{TimelineId, WalPlace, WalPosition};
 
-/// The timelines of one history, oldest first, each with the position where it begins.
+/// A WAL timeline and its ancestors, oldest first, each with the position where it begins.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Ancestry(Vec<(TimelineId, WalPosition)>);
 
@@ -37,7 +37,7 @@ impl Ancestry {
         Some(Ancestry(known))
     }
 
-    /// The history without its newest timeline, and the position where that one left it.
+    /// The timeline history without its newest timeline, and the position at which that one forked off its parent.
     pub(crate) fn parent(mut self) -> Option<(Ancestry, WalPlace)> {
         let (_, position) = self.0.pop()?;
         let (timeline, _) = *self.0.last()?;
@@ -157,7 +157,7 @@ mod tests {
         let now = Ancestry::parse(&history, TimelineId(2)).unwrap();
         let end = WalPosition(left + 50);
         let whole = part("000000020000000000000002", 0, 150);
-        // The archive may end at the timeline switch, after it, or before it.
+        // The archived WAL may end at the timeline switch, after it, or before it.
         for after in [left, left + 30, 2 * SEGMENT] {
             let found = now.parts(SEGMENT, place(1, after), end, u64::MAX).unwrap();
             assert_eq!(found, (vec![whole.clone()], place(2, end.0)), "{after}");

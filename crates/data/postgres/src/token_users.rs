@@ -56,9 +56,10 @@ fn can_be_named(user: &str) -> bool {
     !user.starts_with('/') && !user.contains(['\n', '\r'])
 }
 
-/// Has the server let those users keep their passwords that are members of `rds_iam` without its privileges. A user that has a
-/// rule keeps it until it gets those privileges: the master user's is there before it grants the role, so that none of its logins
-/// is refused.
+/// Keeps password logins for users that are members of `rds_iam` only to administer it, without its privileges.
+///
+/// A user that has such a rule in `pg_hba.conf` keeps it until it gets those privileges. The master user's rule exists before it
+/// grants the role, so that none of its logins is refused.
 ///
 /// # Errors
 /// [`EngineError::Sql`]; those of [`RunningPostgres::reload`].

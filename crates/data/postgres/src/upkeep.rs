@@ -113,7 +113,8 @@ pub async fn keep_up(server: &RunningPostgres, in_each_database: &str) -> Result
          GRANT pg_read_all_data, pg_write_all_data, rds_replication TO rds_superuser WITH ADMIN OPTION",
         SETTINGS.join(", ")
     );
-    // The migration marker includes the major version: an upgrade keeps the marker, but recreates the system catalog.
+    // The recorded migration version includes PostgreSQL's major version: an upgrade keeps that record, but recreates the system
+    // catalog.
     let major = admin
         .query_one(
             "SELECT current_setting('server_version_num')::int / 10000",

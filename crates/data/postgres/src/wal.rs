@@ -49,7 +49,7 @@ const YEAR_2000_MS: u64 = 946_684_800_000;
 pub(crate) struct Backup {
     /// Its first record.
     pub(crate) start: WalPosition,
-    /// A copy of a standby is consistent from here on; zero for that of a primary, whose log has a record for it.
+    /// The LSN from which a standby's base backup is consistent. Zero for a primary's, whose WAL has an end-of-backup record.
     pub(crate) consistent_at: WalPosition,
 }
 
@@ -188,7 +188,7 @@ impl<'a> Wal<'a> {
             if record.kind() == (XLOG, SWITCH) {
                 at = at.next_multiple_of(self.segment_bytes);
             }
-            // At a page's start, a server reports the position after the header.
+            // At a page boundary, a server reports the position after the page's header, so do the same.
             end = Some(WalPosition(
                 at + if at.is_multiple_of(PAGE_BYTES) {
                     LONG_HEADER_BYTES
@@ -222,7 +222,7 @@ impl<'a> Wal<'a> {
             at: WalPosition(0),
             head: Vec::with_capacity(HEAD_BYTES),
         };
-        // The record's remaining bytes; none before its start.
+        // The record's remaining bytes; none until its length has been read.
         let mut left: Option<usize> = None;
         while left != Some(0) {
             let start = *at - *at % PAGE_BYTES;

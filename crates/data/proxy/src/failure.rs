@@ -46,7 +46,7 @@ pub enum Failure {
         "The database connection was lost, with session state that cannot move to another one."
     )]
     StateLost,
-    /// A server's own error, in a login or in the restoration of a session. Only MySQL's have a number.
+    /// An error from the database server, during a login or while a session's state was being restored. Only MySQL's have a number.
     #[error("{message}")]
     Server {
         state: String,
@@ -58,7 +58,7 @@ pub enum Failure {
 pub(crate) type Result<T, E = Failure> = std::result::Result<T, E>;
 
 impl Failure {
-    /// The SQLSTATE, and MySQL's error number.
+    /// The failure's SQLSTATE, and its MySQL error number.
     pub(crate) fn codes(&self) -> (&str, u16) {
         match self {
             Failure::Protocol(_) => ("08P01", 1835),

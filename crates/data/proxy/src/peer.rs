@@ -210,7 +210,7 @@ impl Peer {
         std::future::pending().await
     }
 
-    /// Whether an idle server has neither spoken nor hung up. It costs no system call.
+    /// Whether an idle server connection has no pending input and is still open. It needs no system call.
     pub(crate) fn is_silent(&mut self) -> bool {
         self.buffers.input.is_empty()
             && self
@@ -218,7 +218,7 @@ impl Peer {
                 .is_pending()
     }
 
-    /// Sends a last message if the socket takes it at once, so that the server logs no aborted connection.
+    /// Sends a final message if that does not block, so that the server logs no aborted connection.
     pub(crate) fn say_goodbye(&mut self, message: &[u8]) {
         if self.buffers.output.is_empty() {
             self.buffers.output.extend_from_slice(message);

@@ -109,7 +109,7 @@ impl<S: Server> Shared<S> {
         }
     }
 
-    /// Tries a client's proof against the known password, and then against the secret's present one.
+    /// Checks a client's password proof against the cached password. If that fails, rereads the secret and checks again.
     pub(crate) async fn check_password<T>(
         &self,
         user: &str,

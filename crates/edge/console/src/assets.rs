@@ -100,7 +100,7 @@ mod tests {
         }
     }
 
-    /// The console's texts are English sentences inside calls of `t`, which are the keys of the Korean ones.
+    /// Checks that every English text, which is the argument of a call of `t`, is a key in the Korean translations.
     #[test]
     fn each_text_has_a_korean_one() {
         let (_, korean) = find("korean.js").unwrap();

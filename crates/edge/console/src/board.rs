@@ -34,7 +34,7 @@ impl Board {
             if parts.get(key).is_some_and(|part| part.value == value) {
                 return false;
             }
-            // JSON has no line breaks, so a user's text cannot end the event.
+            // Serialized JSON has no line breaks, so a user's text cannot end the server-sent event early.
             let told = serde_json::json!({"key": key, "at": UnixMillis::now(), "value": &value});
             let event = Bytes::from(format!("data: {told}\n\n"));
             parts.insert(key.to_owned(), Arc::new(Part { value, event }));

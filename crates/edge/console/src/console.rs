@@ -137,7 +137,7 @@ impl Console {
             .gate
             .directory
             .find(&access_key.0, access_key.1.as_deref());
-        // The fallback is harmless: a session whose key does not exist is rejected on use.
+        // Default to 0 if the access key is missing. That is harmless, because such a session is rejected on use.
         let deactivations = key.map_or(0, |key| key.deactivations);
         self.sessions()
             .issue((access_key, deactivations), Instant::now())

@@ -21,7 +21,7 @@ impl AddressRange {
         )))
     }
 
-    /// How many addresses there are at most.
+    /// An upper bound on the number of addresses in the range.
     pub(crate) fn len(self) -> usize {
         let bits = self.0.max_prefix_len() - self.0.prefix_len();
         1_usize.checked_shl(bits.into()).unwrap_or(usize::MAX)

@@ -79,7 +79,7 @@ impl Call {
         }
     }
 
-    /// The call that gets a ticket for the console.
+    /// Builds the call that gets a one-time login ticket for the web console.
     pub fn console_ticket() -> Call {
         Call {
             service: quorate_console::SIGNING_NAME,

@@ -14,7 +14,7 @@ use crate::processes::EngineProcess;
 /// Longest line that is read.
 pub const LINE_BYTES_MAX: u64 = 1 << 20;
 
-/// An action on a zone.
+/// A command to a running `quorate up`, which lists, kills, starts, pauses or resumes a zone or a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ZoneAction {
@@ -30,7 +30,7 @@ pub enum ZoneAction {
     Resume(ZoneName),
     /// Kill, start, pause or resume a single node.
     Node(NodeId, Verb),
-    /// Like `List`, but without the search for engines, so it can be asked often.
+    /// Like `List`, but without searching for engine processes, so it is cheap to poll.
     States,
 }
 
@@ -54,7 +54,7 @@ pub struct ZoneRow {
     pub mounts: Vec<i32>,
 }
 
-/// The result of an action.
+/// The reply of `quorate up` to a command on a zone or a node.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ZoneAnswer {

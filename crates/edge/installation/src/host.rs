@@ -28,7 +28,8 @@ pub fn config_file(layout: &Layout) -> PathBuf {
     layout.root().join("config.toml")
 }
 
-/// The host's configuration file, if the data folder is a host's: its gateway is named after its node.
+/// The configuration file of a data folder that `quorate host` set up; none for other folders. Such a folder's gateway is named
+/// after its node.
 pub fn host_config(layout: &Layout) -> Option<PathBuf> {
     let is_host = layout.regions().iter().any(|region| {
         let gateway = Identity::load(&layout.gateway_identity(region));
@@ -151,7 +152,8 @@ impl Invitation {
         Ok(BASE64_STANDARD_NO_PAD.encode(compressor.compress(&serde_json::to_vec(self)?)?))
     }
 
-    /// Converts the invitation (join credentials and configuration) into a join token, which `quorate node` accepts too.
+    /// Packs a host's join credentials into a token: the node's identity, with the gateway's identity and the configuration
+    /// attached. `quorate node` accepts it too.
     pub fn into_token(mut self) -> Identity {
         self.node.host = Some(Box::new(HostSetup {
             gateway: self.gateway,
@@ -185,7 +187,8 @@ impl Invitation {
         parse().context("this is not a complete invitation: paste the whole line that `quorate host --new` has printed")
     }
 
-    /// Replaces this host's certificates, if these are newer ones for the same node. False if they are not.
+    /// Replaces this host's certificates with those of the invitation, if they are newer ones for the same node. False if they are
+    /// not.
     pub fn renew(&self, layout: &Layout) -> anyhow::Result<bool> {
         let PeerRole::Node(id) = &self.node.role else {
             return Ok(false);

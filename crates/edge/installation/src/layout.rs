@@ -72,7 +72,7 @@ pub struct Running {
     /// The TLS settings of its API listener.
     #[serde(default)]
     pub tls: crate::tls::TlsOffer,
-    /// Its receivers of events and logs.
+    /// The webhooks and forwarded services to which this gateway can deliver events and logs.
     #[serde(default)]
     pub receivers: crate::receivers::Receivers,
 }

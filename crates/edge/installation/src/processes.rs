@@ -86,7 +86,7 @@ pub fn kill_family(root: i32) -> bool {
     wait_gone(&members)
 }
 
-/// Waits for processes that are being killed. False when some still run after a while.
+/// Waits for killed processes to exit. False if some still run at the timeout.
 pub fn wait_gone(pids: &[i32]) -> bool {
     let deadline = Instant::now() + KILL_TIMEOUT;
     while pids.iter().any(|pid| runs(*pid)) {
@@ -138,7 +138,7 @@ pub fn mounts_below(node: i32) -> Vec<i32> {
     family(node).into_iter().filter(serves).collect()
 }
 
-/// Whether some process has this path, or one below it, among its arguments.
+/// Whether any process has this path, or one below it, among its command-line arguments.
 pub(crate) fn any_names(folder: &std::path::Path) -> bool {
     let mut all = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     folder.exists()

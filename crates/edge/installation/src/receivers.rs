@@ -1,4 +1,5 @@
-//! The receivers that a gateway's configuration has for events and logs. Holds no URL, since a webhook's may be a secret.
+//! The webhooks and forwarded services to which a gateway can deliver events and logs. Holds no URL, since a webhook's may be a
+//! secret.
 
 use std::collections::BTreeSet;
 

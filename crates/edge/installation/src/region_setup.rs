@@ -125,8 +125,8 @@ pub fn make_own_folder(folder: &Path) -> anyhow::Result<()> {
     make().with_context(|| format!("cannot create the folder {}", folder.display()))
 }
 
-/// 127.0.1.1, 127.0.2.1, 127.0.3.1 for the first region; the second octet tells further regions apart, the
-/// last one the nodes of a zone.
+/// A node's loopback address: 127.0.1.1, 127.0.2.1 and 127.0.3.1 for the first region's zones. The second octet distinguishes
+/// regions, and the last one a zone's nodes.
 fn zone_address(ordinal: u8, zone_index: usize, number: u32) -> anyhow::Result<IpAddr> {
     let zone = u8::try_from(zone_index + 1)?;
     let Ok(number) = u8::try_from(number) else {

@@ -1,6 +1,6 @@
 //! The data folder of test mode.
 //!
-//! Invariant: nothing is removed from a folder that lacks the test mode marker file.
+//! Invariant: nothing is removed from a folder that lacks the file that marks it as test mode's.
 
 use std::fs::{self, File};
 use std::io;

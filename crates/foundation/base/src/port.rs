@@ -3,10 +3,10 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 
-/// An address of loopback on which nothing listens, and which the system gives to nobody else for a minute.
+/// Reserves a free loopback port, which the kernel then gives to no other socket for a minute.
 ///
-/// A port that was only found free can become the source port of any connection before its server starts. This one is left
-/// in `TIME_WAIT`, so only a server that names it, and sets `SO_REUSEADDR` as servers do, gets it.
+/// A port that was only found free can become the source port of any connection before its server starts. This one is left in
+/// `TIME_WAIT`, so only a server that names it, and sets `SO_REUSEADDR` as servers do, gets it.
 ///
 /// # Errors
 /// When loopback has no port left.

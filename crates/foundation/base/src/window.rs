@@ -8,7 +8,7 @@ const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 const MINUTE_MS: u64 = 60_000;
 const MINUTES_A_DAY: u64 = 24 * 60;
 const MINUTES_A_WEEK: u64 = 7 * MINUTES_A_DAY;
-/// 1 January 1970 was a Thursday.
+/// The weekday of the Unix epoch, counted from Monday as 0: 1 January 1970 was a Thursday.
 const EPOCH_DAY: u64 = 3;
 
 /// The hour, in UTC, at which the default daily window begins. The default weekly one begins an hour later on Sunday.
@@ -117,14 +117,14 @@ pub fn check_windows(
     Ok((daily.text(), weekly.text()))
 }
 
-/// Whether an instant lies in the weekly window; never, when the text is no window.
+/// Whether an instant lies in the weekly window; false if the window's text is invalid.
 #[must_use]
 pub fn is_within_window(window: &str, at: UnixMillis) -> bool {
     let now = (at.0 / MINUTE_MS + EPOCH_DAY * MINUTES_A_DAY) % MINUTES_A_WEEK;
     weekly_span(window).is_some_and(|span| span.holds(now))
 }
 
-/// When the daily window that an instant lies in began; none when it lies in none, or the text is no window.
+/// The start of the daily window that contains this instant; none if the instant is outside it, or the window's text is invalid.
 #[must_use]
 pub fn daily_window_began(window: &str, at: UnixMillis) -> Option<UnixMillis> {
     let span = daily_span(window)?;

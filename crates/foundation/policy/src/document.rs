@@ -99,7 +99,7 @@ impl Policy {
             )?;
             statements.push(statement);
         }
-        // A table's policy may be empty: released versions take one, and it changes nobody's permissions.
+        // A table's policy may have no statement: earlier releases accept that, and it changes nobody's permissions.
         require(
             kind == Kind::Resource || !statements.is_empty(),
             "The policy has no statement.",

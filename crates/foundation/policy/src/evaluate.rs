@@ -11,7 +11,7 @@ use crate::scope::Scope;
 /// Actions that need no permission. At AWS no policy can deny them.
 const FREE: [&str; 2] = ["sts:GetCallerIdentity", "sts:GetSessionToken"];
 
-/// How closely a statement names the caller.
+/// How specifically a statement's `Principal` matches the caller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Grant {
     None,

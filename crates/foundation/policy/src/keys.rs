@@ -5,7 +5,7 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ConditionKey(pub(crate) &'static str);
 
-/// The start of keys that end in a user's own name, as in `aws:ResourceTag/`.
+/// The prefix of condition keys that end in a user-chosen name, as in `aws:ResourceTag/`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct KeyPrefix(pub(crate) &'static str);
 

@@ -99,7 +99,7 @@ impl Need {
         }
     }
 
-    /// Says that the service cannot tell its condition keys. A condition on one of them then holds in a Deny, and not in an Allow.
+    /// Marks the request's condition keys as unknown. A condition on one of them then holds in a Deny, and not in an Allow.
     #[must_use]
     pub fn with_unknown_keys(self) -> Need {
         Need {
@@ -150,7 +150,7 @@ impl Need {
         }
     }
 
-    /// Counts as a call to the region in the resource's ARN.
+    /// Makes `aws:RequestedRegion` the region in the resource's ARN, instead of the called one.
     #[must_use]
     pub fn in_resource_region(self) -> Need {
         Need {

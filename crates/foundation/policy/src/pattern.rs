@@ -102,9 +102,9 @@ impl Pattern {
     }
 }
 
-/// Matches without recursion, in at most the product of the two lengths.
+/// Matches a wildcard pattern without recursion. It takes time proportional to the product of the two lengths at most.
 pub(crate) fn glob(pattern: &[u8], text: &str) -> bool {
-    // Most patterns are literal up to their end, or up to a last star.
+    // Fast path: most patterns are literal, or literal up to a trailing `*`.
     if pattern == text.as_bytes()
         || pattern
             .strip_suffix(&[ANY])

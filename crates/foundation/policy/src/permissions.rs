@@ -17,7 +17,7 @@ pub enum Principal {
     Role(String),
 }
 
-/// A policy with the name by which a refusal calls it.
+/// A policy, with the name by which denial messages refer to it.
 pub type Named = (String, Arc<Policy>);
 
 /// Everything about a caller that decides what it may do.

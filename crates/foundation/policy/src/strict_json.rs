@@ -1,4 +1,4 @@
-//! JSON without repeated names. Of two conditions with one name, a parser would drop the first in silence.
+//! A JSON parser that rejects duplicate keys. An ordinary one would silently drop the first of two conditions with the same name.
 
 use std::collections::BTreeSet;
 use std::fmt;

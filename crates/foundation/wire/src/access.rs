@@ -44,7 +44,7 @@ pub struct Operation {
 }
 
 impl Operation {
-    /// An operation that Quorate does not offer. Only its verb can tell whether it changes something.
+    /// An operation that Quorate does not implement. Whether it is a read or a change is guessed from its verb.
     #[must_use]
     pub fn foreign(name: &str) -> Operation {
         let verbs = ["Describe", "Download", "Get", "List", "Lookup", "Simulate"];
@@ -118,7 +118,7 @@ pub fn with_tagging(need: Need, added: &BTreeMap<String, String>, removed: &[Str
 
 /// The regions and services that own resources.
 pub trait Owners: Send + Sync {
-    /// Asks a resource's owner for the facts that a permission's [`Lookup`] names, for a call to the region `from`. The returned
-    /// permissions replace it, and may need lookups too.
+    /// Asks the service that owns a resource for the facts, such as tags, that a required permission's [`Lookup`] names. `from` is
+    /// the called region. The returned permissions replace this one, and may need lookups too.
     fn complete<'a>(&'a self, from: &'a RegionName, need: Need) -> Needs<'a>;
 }

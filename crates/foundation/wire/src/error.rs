@@ -69,19 +69,19 @@ macro_rules! error_table {
     };
 }
 
-/// Status 400, with AWS's code.
+/// Pairs HTTP status 400 with an AWS error code.
 #[must_use]
 pub const fn bad(code: &'static str) -> (StatusCode, &'static str) {
     (StatusCode::BAD_REQUEST, code)
 }
 
-/// Status 404, with AWS's code.
+/// Pairs HTTP status 404 with an AWS error code.
 #[must_use]
 pub const fn absent(code: &'static str) -> (StatusCode, &'static str) {
     (StatusCode::NOT_FOUND, code)
 }
 
-/// The answer that clients retry.
+/// The HTTP status and error code of a transient failure, which clients retry.
 pub const UNAVAILABLE: (StatusCode, &str) = (StatusCode::SERVICE_UNAVAILABLE, "ServiceUnavailable");
-/// The answer to a fault of the service.
+/// The HTTP status and error code of an internal failure.
 pub const INTERNAL: (StatusCode, &str) = (StatusCode::INTERNAL_SERVER_ERROR, "InternalFailure");

@@ -1,6 +1,7 @@
-//! Pages of long answers: `MaxRecords` and `Marker`.
+//! Pagination with `MaxRecords` and `Marker`.
 //!
-//! A marker is the key of the last item shown, in an opaque form: pages stay right when items come and go between two calls.
+//! The pagination marker is the key of the last item returned, in an opaque form. So pages stay correct when items are added or
+//! removed between two requests.
 
 use crate::error::InputError;
 use crate::query::Params;
@@ -13,7 +14,7 @@ const RECORDS_MAX: i64 = 100;
 const RESULTS_DEFAULT: i64 = 50;
 const MARKER_CHARS_MAX: usize = 1_024;
 
-/// Which page was asked for.
+/// The page that a request asks for: its size, and where it starts.
 pub struct PageRequest {
     records_max: usize,
     after: Option<String>,

@@ -23,7 +23,7 @@ const ITEM_GENERIC: &str = "member";
 /// Why a request's parameters cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum QueryError {
-    /// The bytes are no form.
+    /// The request is not valid form encoding.
     #[error("The query string is malformed: {0}")]
     Malformed(&'static str),
     /// A name is given more than once.
@@ -42,7 +42,7 @@ pub enum QueryError {
         /// The regions that are served.
         served: String,
     },
-    /// A bound on the number or the length of parameters does not hold.
+    /// The request has too many parameters, or one that is too long.
     #[error("The request is too large: {0}")]
     TooLarge(String),
     /// A parameter that the action needs is not there.
@@ -91,7 +91,7 @@ pub struct Form {
     values: BTreeMap<String, Value>,
 }
 
-/// A parameter's value. Copies of a form share the mark that it was read.
+/// A request parameter's value, with a flag that records whether a handler read it. Clones share the flag.
 #[derive(Debug, Clone)]
 struct Value {
     text: String,
@@ -211,7 +211,7 @@ impl<'a> Params<'a> {
         self.text(name).unwrap_or(default)
     }
 
-    /// Whether a parameter that narrows a listing lets this value pass: it is not given, or it is that value.
+    /// Whether a filter parameter of a listing matches this value: it is absent, or equal to it.
     #[must_use]
     pub fn admits(&self, name: &str, value: &str) -> bool {
         self.text(name).is_none_or(|asked| asked == value)

@@ -81,13 +81,14 @@ pub trait Service: Send + Sync {
     /// The service name in the credential scope, as in `rds`.
     fn signing_name(&self) -> &'static str;
 
-    /// Whether a request without a readable signature is for this service, by what else its headers say. Only tells in
-    /// whose form it is refused. Requests in the Query protocol name no service, and are refused in a general form.
+    /// Whether a request without a readable signature is for this service, judging by its other headers. This only selects the
+    /// error's format. Query requests name no service, and get a generic error.
     fn recognises(&self, _headers: &HeaderMap) -> bool {
         false
     }
 
-    /// Whether the gateway's errors take the protocol of each request, and not that of [`Service::refuse`].
+    /// Whether the service speaks several protocols. The gateway then formats errors in each request's protocol, instead of calling
+    /// [`Service::refuse`].
     fn has_several_protocols(&self) -> bool {
         false
     }

@@ -36,7 +36,7 @@ pub struct Placed {
     pub vpc: Option<String>,
 }
 
-/// Gives each subnet the zone that it is known to have, or that its id ends with. The others get the zones in turn.
+/// Assigns each subnet a zone: its known one, or the one that its id ends with. The others get the zones round-robin.
 ///
 /// # Errors
 /// The first id that is not a valid subnet id, or whose subnet is in another VPC than the others.

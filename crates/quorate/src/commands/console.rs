@@ -51,7 +51,7 @@ fn open(layout: &Layout, link: &str) -> anyhow::Result<()> {
             "xdg-open".into()
         }
     };
-    // Every account can read a program's arguments, so the browser gets a private file that leads to the link.
+    // Every OS user can read a process's arguments, so give the browser a private file that redirects to the secret link.
     let file = layout.root().join("console.html");
     let page = format!("<!doctype html><meta http-equiv=refresh content=\"0;url={link}\">\n");
     write_secret(&file, page.as_bytes())?;

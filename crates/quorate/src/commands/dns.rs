@@ -23,7 +23,7 @@ const RESOLVED: &str = "/etc/systemd/resolved.conf.d/quorate.conf";
 /// This path exists while systemd-resolved runs.
 const RESOLVED_RUNS: &str = "/run/systemd/resolve/stub-resolv.conf";
 
-/// Shows the names, has this host find them, or undoes that.
+/// Lists the endpoints' DNS names, sets this host up to resolve them, or undoes that setup.
 pub(crate) async fn dns(args: &DnsArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     if args.remove {
@@ -128,7 +128,8 @@ fn remove(layout: &Layout) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Whether the host's own global servers would be mixed with ours, or replaced by it (resolved.conf(5), `DNS=`).
+/// Whether systemd-resolved has global DNS servers configured, which ours would be mixed with or replace (resolved.conf(5),
+/// `DNS=`).
 fn resolved_has_servers() -> bool {
     let has_line = |file: &Path, is: fn(&str) -> bool| {
         std::fs::read_to_string(file).is_ok_and(|text| text.lines().map(str::trim).any(is))

@@ -1,4 +1,4 @@
-//! `doctor` and `greet`: what this machine can do, and how to begin.
+//! `doctor` and `greet`: check what this machine can run, and print how to get started.
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};

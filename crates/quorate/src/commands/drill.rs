@@ -1,4 +1,4 @@
-//! `drill`: break a live region and give a verdict.
+//! `drill`: injects a fault into a running region, and reports whether its guarantees held.
 
 use std::fmt::Display;
 use std::process::ExitCode;
@@ -105,7 +105,7 @@ fn teller(json: bool) -> impl Fn(u64, &str) + Send + Sync {
     }
 }
 
-/// Drills the instance or the cluster that `subject` makes in a region.
+/// Runs a failover drill against the DB instance or cluster that `subject` creates in a region.
 async fn failover<R: DrillRegion>(
     args: &MultiAzArgs,
     subject: fn(LiveRegion) -> R,

@@ -36,7 +36,8 @@ aws() { echo 'aws was not run, because `quorate env` has failed. Run that again,
 [ -z "${BASH_VERSION-}" ] || export -f aws
 false"#;
 
-/// The provider's names of our services, and of those that stacks with databases mostly have.
+/// The services whose endpoints the Terraform provider block overrides: Quorate's own, and those that stacks with databases
+/// commonly use.
 #[rustfmt::skip]
 const TERRAFORM_SERVICES: &[&str] = &[
     "apigateway", "apigatewayv2", "appautoscaling", "autoscaling", "cloudwatch", "dynamodb", "ec2", "ecr", "ecs", "eks",
@@ -161,7 +162,7 @@ pub(super) async fn gateway_of(
     ))
 }
 
-/// Whether a host's own key was deleted, which any other host can do. Without a quorum it counts as valid.
+/// Whether this host's own access key was deleted, which any other host can do. Without a catalog quorum the key counts as valid.
 async fn is_deleted(
     layout: &Layout,
     region: &RegionName,

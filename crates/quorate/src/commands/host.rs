@@ -113,7 +113,7 @@ pub(super) fn print_invitations(layout: &Layout, inviter: &Inviter<'_>) -> anyho
     let command = host_command(layout, " --join");
     say("Paste one line on each other host. The lines are secrets.");
     for node in &inviter.map.nodes[1..] {
-        // The shell's builtin `echo` keeps the host invitation out of process arguments. The leading space keeps it out of most
+        // The shell's builtin `echo` keeps the secret join token out of process arguments. The leading space keeps it out of most
         // shell histories.
         say(&format!(
             "\n# on {}\n echo {} | {command}",
@@ -153,7 +153,7 @@ async fn make_keys(layout: &Layout, config: &Config) -> anyhow::Result<()> {
         )
         .await;
     }
-    // Also without an archive: the key decrypts the certificate authority if this host is lost.
+    // Create the archive's key even without an archive: it decrypts the certificate authority if this host is lost.
     if let Err(error) = give_key(layout, &region).await {
         tracing::warn!(%error, "the archive has no key: run `quorate region archive-key`");
     }

@@ -63,7 +63,7 @@ async fn run(args: &ProveArgs) -> anyhow::Result<u8> {
     let mut status = proof.exit_status();
     for why in [removed, saved].into_iter().filter_map(Result::err) {
         complain(&why);
-        // The exit status of a violated guarantee takes precedence.
+        // A violated guarantee's exit status takes precedence over a failure to clean up or to save the report.
         status = if status == 0 { EXIT_NOT_RUN } else { status };
     }
     Ok(status)

@@ -5,7 +5,7 @@ use quorate_installation::control::{ZoneAction, ZoneRow, ask_control};
 use crate::cli::{ZoneArgs, ZoneCommand};
 use crate::table::{print_json, print_table};
 
-/// Lists zones, or does something to one.
+/// Lists the zones of a running `quorate up`, or kills, pauses, resumes or starts one.
 pub(crate) async fn zone(args: ZoneArgs) -> anyhow::Result<()> {
     let (data, json, action) = match args.command {
         ZoneCommand::List(list) => (list.data, list.json, ZoneAction::List),

@@ -1,5 +1,5 @@
-//! The parts of the board, which is the state that the console streams to browsers. Each has a loop of its own, as a dead or
-//! paused node holds some of them up.
+//! The sections of the state that the console streams to browsers. Each is refreshed by its own loop, since a dead or paused node
+//! stalls some of them.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -113,7 +113,7 @@ async fn tables(region: GatewayRegion, board: Board) {
     loop {
         match surveyor.survey().await {
             Ok(tables) => board.show(&key, &tables),
-            // The region's status shows that its catalog does not answer.
+            // Only log this: the region's status already shows that its catalog does not answer.
             Err(error) => tracing::debug!(%error, "the console keeps the tables that it has"),
         }
         tokio::time::sleep(POLL_EVERY).await;

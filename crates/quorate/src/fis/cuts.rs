@@ -96,7 +96,8 @@ async fn transaction(
     let Some(link) = catalog.read::<Link>(to).await? else {
         return Ok(Txn::new().discard::<Cut>(to));
     };
-    // Each change of the cut rewrites the link, so the link's revision guards both.
+    // Every change of a `Cut` record also rewrites its link's record, so the link's revision guards both against concurrent
+    // changes.
     let before = catalog.read::<Cut>(to).await?.map(|stored| stored.record);
     let mut cut = before.unwrap_or(Cut {
         holds: BTreeSet::new(),

@@ -319,8 +319,8 @@ impl Children {
         while nodes.values_mut().any(runs_engines) && Instant::now() < until {
             tokio::time::sleep(ENGINES_POLL_EVERY).await;
         }
-        // Collect the descendants first: the guard of a tool such as `initdb` kills it only after its node exits, and is an
-        // orphan by then.
+        // Collect the descendant processes first: the supervisor of a tool such as `initdb` kills it only after its node exits, and
+        // is an orphan by then.
         let below: Vec<i32> = nodes
             .values_mut()
             .filter_map(pid)

@@ -10,7 +10,7 @@ use quorate_installation::processes::{engines_below, mounts_below};
 
 use crate::up::children::{Children, Nodes};
 
-/// Answers actions until the future is dropped.
+/// Serves zone commands on the control socket of `quorate up`, until the future is dropped.
 pub(crate) async fn serve_control(listener: UnixListener, children: Children) {
     loop {
         let Ok((stream, _)) = listener.accept().await else {

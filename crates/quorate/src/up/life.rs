@@ -1,4 +1,4 @@
-//! One incarnation of the regions: from the start of their nodes to a stop or a reset.
+//! One lifetime of the regions under `quorate up`: from the start of their nodes to a stop or a test mode reset.
 
 use std::io::IsTerminal;
 use std::path::PathBuf;
@@ -51,7 +51,7 @@ pub(super) struct Site {
     pub(super) greeted: Once,
 }
 
-/// Why an incarnation of the regions has ended.
+/// Why `quorate up` has ended its regions: a stop or a reset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum End {
     Stop,
@@ -150,7 +150,7 @@ impl Site {
             self.set_up(regions).await?;
             switch.connect(backends);
         } else {
-            // A region without a quorum must not keep the others from serving.
+            // Serve before the setup: a region without a quorum must not keep the others from serving.
             switch.connect(backends);
             self.set_up(regions).await?;
         }
@@ -212,7 +212,7 @@ pub(crate) async fn store_key(regions: &[GatewayRegion], key: &Credentials, conf
     }
 }
 
-/// Gives a region the archive's key, unless it has one: the operator may have moved that file elsewhere.
+/// Creates the archive's encryption key for a region, unless it has one: the operator may have moved the key file elsewhere.
 pub(crate) async fn give_key(layout: &Layout, region: &GatewayRegion) -> anyhow::Result<()> {
     if key_state(layout, &region.remote.catalog()).await? == KeyState::None {
         protect(layout, region).await?;

@@ -79,7 +79,7 @@ fn configure(args: &UpArgs) -> anyhow::Result<Config> {
     let is_published = match args.publish {
         Publish::Yes => true,
         Publish::No => false,
-        // Do not publish automatically if the operator has configured an endpoint address other than loopback.
+        // Publish a container's ports automatically only if the operator has left the endpoint address at loopback.
         Publish::Auto => config.endpoint_address.is_loopback() && has_own_network()?,
     };
     if is_published {
@@ -123,7 +123,7 @@ async fn run_in(
     if layout.regions().is_empty() {
         crate::archive_check::refuse_unfit_bucket(&config).await?;
     }
-    // Engines check IAM tokens against a real key in every mode.
+    // Test mode needs a stored access key too, because engines check IAM tokens against a real key in every mode.
     let usual = || {
         args.data.test.then(|| Credentials {
             access_key_id: String::from("test"),

@@ -51,7 +51,7 @@ pub(crate) fn main() -> ExitCode {
             fenced,
         });
     }
-    // Calls that wait for segments, and threads that wait for calls, end with the process.
+    // Flush the log and exit at once: file system calls that still wait for segments, and their threads, end with the process.
     drop(log);
     std::process::exit(i32::from(ended.is_err()));
 }
@@ -102,8 +102,8 @@ async fn run() -> anyhow::Result<()> {
     ended.and(storage.detach())
 }
 
-/// Executes commands until standard input closes. Steps run concurrently, so that a failover never waits for a move to a newer
-/// view.
+/// Executes the agent's commands until standard input closes. They run concurrently, so that a failover never waits for a reader's
+/// switch to a newer view.
 async fn obey(orders: &mut Lines<BufReader<Stdin>>, storage: &Arc<Storage>) -> anyhow::Result<()> {
     let mut steps = JoinSet::new();
     loop {

@@ -205,7 +205,7 @@ impl Storage {
         }
     }
 
-    /// Waits until the volume was opened for writing, and cannot be written any more.
+    /// Waits until the volume has been opened for writing and then stops accepting writes. Returns the reason.
     pub(super) async fn ended(&self) -> PagesError {
         self.volume.wait().await.ended().await
     }

@@ -79,11 +79,12 @@ pub enum MountStep {
     OpenView(Layout),
     /// Switch to the read view that was just opened. The engine must have replayed all of that view's log.
     MoveView,
-    /// Open the volume for writing at an epoch that the catalog handed out for this mount. The files stay the reader's.
+    /// Open the volume for writing at an epoch that the catalog assigned to this mount, which fences the old writer. The mount
+    /// still serves the reader's files.
     Seal(VolumeEpoch, Layout),
     /// Give the reader the rest of the volume's WAL, after the old writer has been fenced.
     InheritLog,
-    /// Make the reader's files the volume's. The engine has replayed all of the log.
+    /// Make the promoted reader's files the volume's content. The engine must have replayed all of the log.
     HandOver,
     /// Serve the files of the volume that was opened for writing, in place of the reader's. No engine runs.
     Remount,

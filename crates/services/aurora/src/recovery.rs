@@ -245,7 +245,7 @@ fn objects_of(image: &SnapshotImage) -> Objects {
     }
 }
 
-/// A cluster as it was asked for, before it had a volume or a node.
+/// A copy of the cluster's record with only what the user requested, without a volume, a writer or nodes.
 fn unplaced(old: &Cluster, now: UnixMillis) -> Cluster {
     let mut cluster = Cluster {
         order: None,

@@ -1,4 +1,4 @@
-//! The capacity that a target should have. Pure.
+//! Decides the capacity that a scalable target should have. Pure.
 
 use quorate_base::UnixMillis;
 use quorate_wire::frame::Refusal;
@@ -6,7 +6,7 @@ use quorate_wire::frame::Refusal;
 use crate::dimension::Kind;
 use crate::model::{Activity, Adjustment, Rule, Status, Steps, Suspension, Target, Tracking};
 
-/// Minutes in a row below the target before scaling in.
+/// The consecutive minutes for which a tracked metric must be below its target value before scaling in.
 pub(crate) const LOW_MINUTES: u64 = 15;
 /// The backoff after a failed scaling activity. It shrinks when tests shorten the minute.
 const AFTER_FAILURE_S: u32 = 300;
@@ -61,7 +61,7 @@ pub(crate) fn step(policy: &Steps, present: u32, breach: f64) -> Option<u32> {
         .step_adjustments
         .iter()
         .filter(|step| (step.interval().0..=step.interval().1).contains(&breach));
-    // A bound belongs to the step that is further from the threshold.
+    // A value on the boundary of two step adjustments belongs to the one that is further from the alarm's threshold.
     let found = inside.max_by(|a, b| {
         (a.interval().0 * breach.signum()).total_cmp(&(b.interval().0 * breach.signum()))
     })?;
@@ -157,8 +157,8 @@ pub(crate) fn decide_status(
     }
 }
 
-/// Gives a target the bounds of its schedules that are due, in the order of their times. Missed times are caught up, a hundred
-/// per call.
+/// Applies a scalable target's due scheduled actions to its minimum and maximum, in time order. Missed ones are caught up, a
+/// hundred per call.
 pub(crate) fn apply_schedules(target: &mut Target, now_s: u64) -> Result<(), Refusal> {
     for _ in 0..100 {
         let planned = target
@@ -175,7 +175,7 @@ pub(crate) fn apply_schedules(target: &mut Target, now_s: u64) -> Result<(), Ref
         if !target.suspended.contains(&Suspension::Scheduled) {
             let min = schedule.bounds.min_capacity;
             let max = schedule.bounds.max_capacity;
-            // If a new bound crosses the other one, the other moves with it.
+            // If a new minimum or maximum crosses the other bound, that one moves with it.
             target.max = max.unwrap_or(target.max.max(min.unwrap_or(0)));
             target.min = min.unwrap_or(target.min.min(target.max));
             target.has_new_bounds = true;

@@ -1,4 +1,4 @@
-//! The things that scale, and AWS's facts about each.
+//! The scalable dimensions, and AWS's names, limits and defaults for each.
 
 use std::ops::RangeInclusive;
 
@@ -27,7 +27,7 @@ pub(crate) enum Kind {
     Shards,
 }
 
-/// A predefined metric: its type, its name in CloudWatch, and its `Role`.
+/// A predefined scaling metric: its type, its name in CloudWatch, and the value of its `Role` dimension.
 type Predefined = (&'static str, &'static str, Option<&'static str>);
 
 impl Scalable {

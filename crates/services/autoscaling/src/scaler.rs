@@ -21,7 +21,7 @@ use crate::signals::wishes;
 const POLL_EVERY: Duration = Duration::from_secs(1);
 const AT_ONCE_MAX: usize = 8;
 
-/// Scales the targets of one of these regions, until the future is dropped.
+/// Runs auto scaling for the region at index `own`, until the future is dropped.
 pub(crate) async fn scale(regions: Arc<[ScalingRegion]>, own: usize) {
     let region = &regions[own];
     let mut minute_s = 0;
@@ -39,7 +39,7 @@ pub(crate) async fn scale(regions: Arc<[ScalingRegion]>, own: usize) {
                 || target.has_new_bounds
                 || target.open_activity().is_some()
         };
-        // A table's reads and writes are set by one call, so its targets take turns.
+        // Process one resource's scalable targets one at a time, because a single call sets both a table's read and write capacity.
         let mut by_resource: BTreeMap<String, Vec<Stored<Target>>> = BTreeMap::new();
         match region.catalog.view().select(is_due) {
             Ok(due) => due.into_iter().for_each(|stored| {
@@ -63,7 +63,7 @@ async fn inspect_each(
     targets: Vec<Stored<Target>>,
 ) {
     for stored in targets {
-        // After a conflict, another gateway has done the work.
+        // Ignore a write conflict: it means that another gateway has done the work.
         if let Err(error) = poll(regions, region, &stored).await
             && !error.is_conflict()
         {
@@ -86,7 +86,7 @@ async fn poll(
                 .await?
                 .then_some(resource)
         }
-        // As at AWS, a target outlives its resource.
+        // As at AWS, a scalable target outlives its resource.
         Err(Refusal::Invalid(why)) => {
             target.has_new_bounds = false;
             if target.open_activity().is_some() {

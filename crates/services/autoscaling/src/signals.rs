@@ -1,4 +1,4 @@
-//! The capacities that a target's policies want, by CloudWatch's metrics and alarms.
+//! The capacities that a scalable target's policies request, according to CloudWatch's metrics and alarms.
 
 use quorate_wire::frame::Refusal;
 use serde_json::{Value, json};
@@ -52,7 +52,7 @@ pub(crate) async fn minutes(
             .flatten()
             .for_each(|units| *units *= 100.0 / region.minute_s as f64 / f64::from(present));
     } else if let Some(last) = target.activities.front() {
-        // Averages from before a change say nothing about the present capacity.
+        // Drop the averages from before the last capacity change: they say nothing about the present capacity.
         values.truncate(
             (region
                 .measured_until_s()
@@ -147,7 +147,8 @@ async fn by_alarms(
     Ok(wanted)
 }
 
-/// The last periods of a metric, newest first. Alarms and policies describe one alike: by its name, or by `Metrics`.
+/// A metric's values for the last periods, newest first. Alarms and policies specify a metric the same way: by its name, or by
+/// `Metrics`.
 async fn last_values(
     region: &ScalingRegion,
     metric: &Value,

@@ -1,4 +1,4 @@
-//! The things that the Data API asks of other services.
+//! The lookups that the Data API needs from other services: clusters, secrets and permissions.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

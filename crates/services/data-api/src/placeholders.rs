@@ -28,12 +28,12 @@ impl Statement {
         let mut writes = false;
         while !rest.is_empty() {
             let (token, after) = rest.split_at(token_length(rest, dialect));
-            // A colon right behind a word belongs to a slice of an array, or to a label.
+            // A colon directly after a word is no parameter: it belongs to an array slice, or to a label.
             let name = token
                 .strip_prefix(':')
                 .filter(|name| name.starts_with(is_word) && !before.ends_with(is_word));
             match (name, dialect) {
-                // The driver would take the word after a label for a parameter.
+                // Insert a space after a label's colon, or the MySQL driver would take the next word for a named parameter.
                 (None, Dialect::Mysql) if token.starts_with(':') && token.ends_with(is_word) => {
                     statement.text.extend([": ", &token[1..]])
                 }

@@ -78,7 +78,8 @@ impl Cell {
             Cell::Null => return ("null", Value::Null),
             Cell::Blob(bytes) => return ("blob", BASE64_STANDARD.encode(bytes).into()),
             Cell::Array(cells) => {
-                // An empty array has a kind too, and decimals in an array are all doubles.
+                // Derive the array's field type from a sample value, since an empty array needs one too. Decimals in an array are
+                // always doubles.
                 let sample = if jdbc == Jdbc::Numeric { "0.5" } else { "0" };
                 let (kind, _) = Cell::Text(sample.into()).typed(jdbc, numbers);
                 return (

@@ -15,11 +15,11 @@ pub enum Refusal {
     NotEnabled(String),
     /// The cluster has no DB instance.
     NoInstance,
-    /// Nothing has reached the writer. SDKs try again.
+    /// The statement did not reach the writer, so SDKs may retry it.
     Unavailable(String),
     /// The secret cannot be read.
     NoSecret(String),
-    /// The secret has no login.
+    /// The secret does not contain a database login.
     InvalidSecret,
     /// No transaction has this id.
     NoTransaction(String),

@@ -16,7 +16,7 @@ const SQL_CHARS_MAX: usize = 65_536;
 pub(crate) struct Request {
     pub(crate) resource_arn: String,
     pub(crate) secret_arn: String,
-    /// The console's login where there is no secret.
+    /// The database user with which the console logs in when there is no secret.
     pub(crate) username: String,
     pub(crate) password: String,
     pub(crate) sql: String,

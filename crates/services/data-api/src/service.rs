@@ -184,7 +184,7 @@ async fn run(held: &mut Held, operation: Operation, request: &Request) -> Result
     Ok(answer.to_string())
 }
 
-/// Runs a batch. Outside a transaction it gets one of its own, because its error could not say which sets have been applied.
+/// Runs a batch of parameter sets. Outside a transaction it gets its own, because an error could not say which sets were applied.
 async fn run_batch(
     held: &mut Held,
     statement: &Statement,

@@ -190,7 +190,7 @@ fn keep_zone(shard: &mut Shard, zone: &ZoneName, is_cluster: bool, now: UnixMill
         }
     }
     shard.coordinated = None;
-    // A cluster finds out by itself that a node is empty.
+    // Rebuild the members outside the surviving zone, except in cluster mode: a cluster detects an empty node by itself.
     for (number, member) in shard.members.iter_mut().filter(|_| !is_cluster) {
         if let Some(node) = member.node.clone().filter(|node| node.zone() != *zone) {
             member.place_anew(node, now);

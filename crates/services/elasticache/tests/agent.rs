@@ -227,7 +227,7 @@ fn cli(at: SocketAddr, args: &[&str]) -> String {
     String::from_utf8_lossy(&said).trim().to_owned()
 }
 
-/// Sets `k`, and says how many replicas have that.
+/// Sets the key `k`, and returns the number of replicas that confirm the write.
 fn set_and_wait(at: SocketAddr, value: &str) -> String {
     let script = format!("SET k {value}\nWAIT 2 10000\n");
     let ip = at.ip().to_string();

@@ -17,7 +17,7 @@ use quorate_engines::find_memcached;
 
 const DEADLINE: Duration = Duration::from_secs(20);
 
-/// The first and the last value that a parameter takes.
+/// The boundary values of a parameter, or all its values if they are few.
 fn edges(parameter: &Parameter) -> Vec<String> {
     let texts = |values: &[&str]| values.iter().map(|value| (*value).to_owned()).collect();
     match parameter.kind {

@@ -57,7 +57,7 @@ const LOGS: &[&str] = &[
     "logs:PutLogEvents",
 ];
 
-/// Reads of everything but secrets' values and engines' logs.
+/// The IAM actions that read anything except secrets' values and engines' logs.
 pub(crate) const READS: &[&[&str]] = &[
     TABLE_READS,
     RDS_READS,
@@ -73,7 +73,7 @@ pub(crate) const READS: &[&[&str]] = &[
     ],
 ];
 
-/// Path with name, and the actions that are allowed on all resources.
+/// AWS's managed policies: each one's path and name, with the actions that it allows on all resources.
 #[rustfmt::skip]
 const POLICIES: &[(&str, &[&[&str]])] = &[
     ("/AdministratorAccess", &[&["*"]]),

@@ -94,7 +94,7 @@ impl Grant {
     fn statements(&self) -> impl Iterator<Item = Value> {
         self.operations.iter().filter_map(|operation| {
             let condition = match (operation.as_str(), &self.constraint) {
-                // Skip these two operations: as policy statements, they would allow more than this grant does.
+                // Skip `CreateGrant` and `RetireGrant`: as policy statements, they would allow more than this grant does.
                 ("CreateGrant" | "RetireGrant", _) => return None,
                 ("DescribeKey", _) | (_, None) => json!({}),
                 (_, Some(constraint)) => constraint.condition(),

@@ -107,7 +107,8 @@ pub fn require_usable(view: &View, key: Option<&str>) -> Result<(), KeyError> {
     Lock::of(view, key)?.map_or(Ok(()), |lock| Err(KeyError::Locked(lock)))
 }
 
-/// The name that a resource stores for a key: the ARN of one of ours, so that its alias may move. A foreign name stays as it is.
+/// The name that a resource stores for a KMS key. For one of our keys it is the ARN, so that an alias may later move to another
+/// key. A foreign name stays as it is.
 ///
 /// # Errors
 /// As [`KeyError`].

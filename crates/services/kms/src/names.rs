@@ -33,7 +33,7 @@ impl OfKey for KmsKey {
     }
 }
 
-/// The record of the key with this name. An ARN of another region or account names none, whatever its id.
+/// Finds a KMS key's record by any of the key's names. An ARN of another region or account matches nothing, whatever its key id.
 pub(crate) fn find<R: OfKey>(view: &View, name: &str) -> Result<Option<Stored<R>>, CatalogError> {
     let resource = name.rsplit_once(':').map_or(name, |(_, resource)| resource);
     let is_meant = |arn: &str| name == resource || name == arn;

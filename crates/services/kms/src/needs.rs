@@ -7,7 +7,7 @@ use quorate_wire::access::{Demand, Lookup, keys};
 use crate::key::{KmsKey, SYMMETRIC};
 use crate::names::{Alias, find};
 
-/// Adds the condition keys that all our keys have alike.
+/// Adds the condition keys that are the same for all our KMS keys, such as the key spec and usage.
 pub(crate) fn with_spec(need: Need) -> Need {
     need.key(keys::kms::KeySpec, [SYMMETRIC])
         .key(keys::kms::CustomerMasterKeySpec, [SYMMETRIC])

@@ -349,7 +349,8 @@ fn objects_of(object: &SnapshotObject) -> Objects {
     }
 }
 
-/// Leaves a topology with its one copy in `zone`, which leads. Returns whether that has every commit; none if there is no such copy.
+/// Reduces an instance to its copy in the surviving `zone`, and makes that the primary. Returns whether it has every commit; none
+/// if the zone has no copy.
 fn keep_zone(topology: &mut Topology, zone: &ZoneName, now: UnixMillis) -> Option<bool> {
     let primary = topology.primary.clone()?;
     let mut is_whole = primary.zone() == *zone;

@@ -16,7 +16,7 @@ const NEVER_WITHHELD: [&str; 3] = [ACCEPTED_PASSWORDS, FORCE_SSL, "require_secur
 /// The parameters that an engine is started without.
 #[derive(Debug, Default)]
 pub struct Withheld {
-    /// The digest of all parameters that were asked for. Another one begins a new search.
+    /// The digest of all requested parameters. If it changes, the search for those that prevent a start begins again.
     digest: String,
     names: BTreeSet<String>,
     /// Why the engine exited when it was started with all parameters.
@@ -49,7 +49,7 @@ impl Withheld {
         &self.reason
     }
 
-    /// Takes note of a start that failed. True when there are other parameters to try it without.
+    /// Records a failed engine start. True if another set of parameters is left to try omitting.
     pub fn try_others(
         &mut self,
         digest: &str,
@@ -94,7 +94,7 @@ impl Withheld {
         false
     }
 
-    /// Takes note of a start that succeeded. True when it has ended a search that found something.
+    /// Records a successful engine start. True if this ends the search, and so identifies the parameters that prevented a start.
     pub fn came_up(&mut self, digest: &str) -> bool {
         if self.names(digest).is_empty() {
             *self = Withheld::default();

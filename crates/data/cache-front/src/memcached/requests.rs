@@ -4,7 +4,7 @@ use crate::meter::{Cost, ECPU_BYTES};
 
 /// After a longer line, the rest of the connection passes through unparsed.
 const LINE_BYTES_MAX: usize = 64 << 10;
-/// The commands of a serverless cache that take one key at most.
+/// The Memcached commands that a serverless cache allows, and that take at most one key.
 const DATA_COMMANDS: &str =
     "set add replace append prepend cas delete incr decr touch flush_all mg ms md ma";
 /// The meta no-op, which memcached answers with `MN`.
@@ -15,7 +15,7 @@ pub(super) const NO_OP: &[u8] = b"mn\r\n";
 pub(super) enum PendingQuery {
     /// The client's own no-op.
     NoOp,
-    /// `config get cluster`
+    /// The auto discovery request `config get cluster`.
     Config,
     /// `get AmazonElastiCache:cluster`, as clients of memcached before 1.4.14 ask.
     Key,
@@ -144,7 +144,7 @@ fn end_of_line(line: &[u8], out: &mut Vec<u8>, asked: &mut Vec<PendingQuery>) ->
     }
     asked.extend(question);
     match data_bytes(&words) {
-        // The block ends with a line break of its own.
+        // A data block is followed by its own CRLF, which takes two more bytes.
         Some(bytes) => State::Data(bytes + 2),
         None => State::Line(Vec::new()),
     }

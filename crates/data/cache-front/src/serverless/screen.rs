@@ -117,7 +117,7 @@ impl Screen {
         std::mem::take(&mut self.cost)
     }
 
-    /// Returns the number of bytes consumed.
+    /// Parses the next part of the client's input, and returns the number of bytes consumed.
     fn step(
         &mut self,
         all: &[u8],
@@ -224,7 +224,7 @@ fn refusal(words: &[&[u8]], unread: usize, cache: &Serverless) -> Option<Mark> {
     if arguments.len() + unread > ARGUMENTS_MAX {
         return Some(Mark(Answer::TooManyArguments, 0));
     }
-    // A replica would deliver the message to its own subscribers only.
+    // Redirect a publish to the primary: a replica would deliver the message only to its own subscribers.
     if !cache.leads && (is(name, "publish") || is(name, "spublish")) {
         return Some(Mark(Answer::Moved, slot_of(arguments.first()?).into()));
     }

@@ -26,7 +26,7 @@ pub(crate) struct ConditionBuilder<'a> {
 }
 
 impl ConditionBuilder<'_> {
-    /// The condition that the steps so far make.
+    /// Builds the condition from the postfix instructions added so far.
     pub(crate) fn build(self) -> Condition {
         Condition {
             steps: self.steps,
@@ -34,7 +34,7 @@ impl ConditionBuilder<'_> {
         }
     }
 
-    /// Adds a step that joins or negates the preceding results.
+    /// Adds an AND, OR or NOT instruction, which combines or negates the preceding results.
     pub(crate) fn join(&mut self, step: Step) {
         self.steps.push(step);
     }
@@ -111,7 +111,7 @@ impl ConditionBuilder<'_> {
                 check_distinct(name, &first, std::slice::from_ref(&second))?;
                 Test::Contains(first, second)
             }
-            // AWS takes a constant too, although its guide speaks of a path (ScyllaDB's tests against AWS).
+            // AWS also accepts a constant as the first argument, although its guide says a path (ScyllaDB's tests against AWS).
             ("attribute_type", Some(second)) => match first {
                 Operand::Value(id) => {
                     let fits = self.values.get(id).type_name() == self.type_named(&second)?;

@@ -1,7 +1,6 @@
-//! `KeyConditionExpression`: which part of one partition is wanted.
+//! `KeyConditionExpression`: selects one partition, and a range of its sort keys.
 //!
-//! Owns the rules that a key condition has beyond those of any condition. Must not know the keys' types, nor where a
-//! partition is.
+//! Owns the rules that a key condition has beyond those of any condition. Must not know the keys' types, nor where a partition is.
 
 use serde::{Deserialize, Serialize};
 
@@ -189,7 +188,7 @@ pub(crate) fn parse_unbound(
     Ok(conditions)
 }
 
-/// Refuses everything but AND and the comparisons that an index can answer, from the outside inwards.
+/// Rejects all operators but AND and the comparisons that are valid in a key condition, outermost first.
 fn check_operators(parser: &Parser<'_>, root: NodeId) -> Result<(), ValidationError> {
     let mut waiting = vec![root];
     while let Some(id) = waiting.pop() {

@@ -80,7 +80,7 @@ fn clash(one: &Path, two: &Path) -> Option<Clash> {
     Some(Clash::Overlap)
 }
 
-/// Refuses paths of which two clash.
+/// Rejects a set of document paths if two of them overlap or conflict.
 pub(crate) fn check_clashes(paths: &[&Path]) -> Result<(), String> {
     let mut sorted = paths.to_vec();
     sorted.sort_unstable_by(|a, b| order(a, b));

@@ -1,6 +1,6 @@
-//! `ProjectionExpression`: which parts of an item are wanted.
+//! `ProjectionExpression`: selects the parts of an item to return.
 //!
-//! Owns how parts of documents are put together again. Must not know what an item is used for.
+//! Owns how the selected parts of documents are reassembled. Must not know what an item is used for.
 
 use std::collections::BTreeMap;
 

@@ -66,7 +66,7 @@ pub struct Updated {
     pub item: Item,
     /// Whether there is an item afterwards: removing from an item that is not there does not make one.
     pub stored: bool,
-    /// For `UPDATED_OLD`: what was at the changed paths, each in the maps and lists that it stands in.
+    /// For `UPDATED_OLD`: the old values at the changed paths, each inside its enclosing maps and lists.
     pub updated_old: Option<Item>,
     /// For `UPDATED_NEW`: what is at the changed paths.
     pub updated_new: Option<Item>,

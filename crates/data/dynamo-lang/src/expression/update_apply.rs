@@ -125,7 +125,7 @@ fn check_sections(
     Ok(())
 }
 
-/// Whether something can be put at a path.
+/// Whether the parent of a document path exists, so that a value can be written there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Parent {
     /// The path's parent exists and has the right type.
@@ -297,14 +297,15 @@ fn is_number(value: &AttributeValue) -> bool {
     matches!(value, AttributeValue::N(_))
 }
 
-/// The writes to one list, by the indices before the update.
+/// The writes to one list, by the elements' indexes before the update.
 #[derive(Debug, Default)]
 struct ListWrites {
     /// The new value for each list index; `None` removes the element.
     by_index: BTreeMap<usize, Option<AttributeValue>>,
 }
 
-/// Writes everything. Lists come last, the longest paths first, so that removals shift nothing that is yet to be found.
+/// Applies all writes to the item. Lists come last, the longest paths first, so that a removal shifts no element that is still to
+/// be written.
 fn write_all(item: &mut Item, writes: Vec<(&Path, Write)>) {
     let mut lists: BTreeMap<(&str, &[PathStep]), ListWrites> = BTreeMap::new();
     for (path, write) in writes {

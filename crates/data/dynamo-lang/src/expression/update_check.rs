@@ -41,7 +41,7 @@ enum RawValue {
     Nothing,
     /// A placeholder's token.
     Placeholder(usize),
-    /// The nodes of a SET value: the first one's number, and the root's, which is the last.
+    /// The range of syntax tree nodes of a SET value: the first node, and the root, which is the last.
     Nodes(NodeId, NodeId),
 }
 

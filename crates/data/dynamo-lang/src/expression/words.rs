@@ -155,7 +155,7 @@ pub(crate) fn check_operand_count(name: &str, count: usize) -> Result<(), String
     }
 }
 
-/// Refuses expressions with more than 300 operators; calls and the commas of a list are none.
+/// Rejects expressions with more than 300 operators. Function calls and the commas of a list do not count.
 pub(crate) fn check_operators(tree: &Tree) -> Result<(), String> {
     let count = (0..tree.len())
         .filter(|id| {

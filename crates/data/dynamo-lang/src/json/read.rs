@@ -420,7 +420,7 @@ impl<'de> Visitor<'de> for BoolSeed {
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<bool, E> {
-        // Java's reader takes the words in any case, and AWS takes "no" for a false as well.
+        // Accept these strings as Booleans in any case, as AWS's Java parser does. AWS also takes "no" for false.
         match text.to_ascii_lowercase().as_str() {
             "true" => Ok(true),
             "false" | "no" => Ok(false),

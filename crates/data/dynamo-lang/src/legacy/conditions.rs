@@ -13,7 +13,7 @@ use crate::{AttributeValue, Condition, Path, ValidationError};
 /// One comparison of a filter or of key conditions.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct LegacyCondition {
-    /// How.
+    /// The comparison operator.
     pub operator: ComparisonOperator,
     /// The operands, from `AttributeValueList`.
     pub values: Vec<AttributeValue>,

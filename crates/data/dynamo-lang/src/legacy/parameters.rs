@@ -8,7 +8,7 @@ use super::operator::invalid;
 use crate::path::check_name;
 use crate::{Path, Projection, ValidationError};
 
-/// Which of an operation's parameters a request has. Names stand in the operation's order, which is that of messages.
+/// The expression and legacy parameters that a request uses. Names are in the operation's order, which AWS's error messages follow.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ParameterUse<'a> {
     /// The parameters of this request that are no expressions, as in `["Expected", "ConditionalOperator"]`.
@@ -27,7 +27,7 @@ pub struct ParameterUse<'a> {
     pub joined_count: usize,
 }
 
-/// Refuses requests whose parameters cannot stand together; the first check of all that concern expressions.
+/// Rejects incompatible combinations of request parameters. It is the first of all checks that concern expressions.
 ///
 /// # Errors
 /// When the combination is invalid, with AWS's message.

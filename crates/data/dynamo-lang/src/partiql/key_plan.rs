@@ -45,7 +45,7 @@ pub struct NamedItem {
     pub doubtful: Vec<String>,
 }
 
-/// How a statement about one item may give the attributes of its key.
+/// The operators with which a single-item PartiQL statement may specify its key attributes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Naming {
     /// By equality alone, as writes do.
@@ -145,7 +145,8 @@ pub fn plan_keys(
     Ok(KeyPlan::Partitions { queries, rest })
 }
 
-/// Partition keys that are joined by OR make no scan: each one's partition is read, with the whole condition as its filter.
+/// Plans a WHERE clause whose partition keys are joined by OR. It needs no scan: each partition is queried, with the whole
+/// condition as its filter.
 fn plan_alternatives(
     condition: &Condition,
     hash_names: &[String],
@@ -208,7 +209,7 @@ fn query(
         names.iter().filter_map(value).collect()
     };
     let mut range_equals = pick(equal_names);
-    // The last attribute that has a condition is the range, even if the condition is equality.
+    // The last sort key attribute that has a condition becomes the range condition, even if that is an equality.
     let range = last.or_else(|| {
         let (name, value) = range_equals.pop()?;
         Some((name, SortCondition::Eq(value)))
@@ -263,7 +264,8 @@ fn conjuncts(condition: &Condition) -> Vec<Range<usize>> {
     while let Some(last) = waiting.pop() {
         match condition.steps[last] {
             Step::And if last > 0 => {
-                // The right part ends before the AND, and the left part where the right one starts.
+                // In postfix order, the right operand ends just before the AND, and the left operand just before the right one
+                // starts.
                 waiting.extend(starts[last - 1].checked_sub(1));
                 waiting.push(last - 1);
             }

@@ -201,7 +201,7 @@ fn is(
     Ok(())
 }
 
-/// The values behind IN, in brackets or in parentheses; a parameter may be the whole list.
+/// Parses the values after IN, in brackets or in parentheses. A single `?` parameter may be the whole list.
 fn in_list(
     cursor: &mut Cursor<'_>,
     builder: &mut ConditionBuilder<'_>,

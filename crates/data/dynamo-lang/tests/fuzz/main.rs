@@ -39,7 +39,7 @@ fn nothing_from_outside_panics() {
     assert!(failed.is_empty(), "see above: {failed:?}");
 }
 
-/// How long each fuzzer goes on.
+/// How long each fuzzer runs.
 fn time() -> Duration {
     let seconds = std::env::var("QUORATE_FUZZ_SECONDS").ok();
     let seconds = seconds.and_then(|text| text.parse().ok()).unwrap_or(1);

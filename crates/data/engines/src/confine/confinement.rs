@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use super::{Mechanisms, Sandbox};
 use crate::root::MountView;
 
-/// The host's programs and settings. The last three hold data that links below `/usr` and `/etc` lead to.
+/// The host's system folders, which every sandboxed engine may read. The last three hold data that symlinks below `/usr` and `/etc`
+/// point to.
 pub(super) const SYSTEM: [&str; 10] = [
     "/etc",
     "/usr",
@@ -105,7 +106,8 @@ fn real(path: &Path) -> Option<PathBuf> {
     fs::canonicalize(path).ok()
 }
 
-/// The target of `resolv.conf`. A resolver replaces the file, so a folder that is the resolver's own is taken whole.
+/// The path to expose for DNS resolution: the target of `/etc/resolv.conf`. A resolver replaces that file, so its own folder below
+/// `/run` is exposed whole.
 fn resolver() -> Option<PathBuf> {
     let file = real(Path::new("/etc/resolv.conf"))?;
     let folder = file
@@ -114,7 +116,7 @@ fn resolver() -> Option<PathBuf> {
     Some(folder.unwrap_or(&file).to_path_buf())
 }
 
-/// The paths that belong to a program.
+/// The folders of an executable's installation, which its sandbox must be able to read.
 fn installation(program: &Path) -> Vec<PathBuf> {
     let folder = program.parent().unwrap_or(program);
     let prefix = folder

@@ -85,7 +85,7 @@ impl Mechanisms {
     #[must_use]
     pub fn gaps(self) -> Vec<&'static str> {
         let hides_paths = self.accounts || self.mounts;
-        // The node would follow a symbolic link in an engine's folder.
+        // Files are isolated only if an engine cannot create symlinks: the node would follow one in the engine's folder.
         let refuses_links = self.seccomp || self.landlock > 0;
         let closed = [
             (

@@ -45,6 +45,6 @@ pub(crate) fn adopt(home: &Path, owner: (u32, u32)) -> io::Result<()> {
             lchown(entry.path(), Some(owner.0), Some(owner.1))?;
         }
     }
-    // Change the top folder's owner last, so that an interrupted run is detected and repeated.
+    // Change the top folder's owner last, so that an interrupted `chown` is detected and repeated.
     std::os::unix::fs::chown(home, Some(owner.0), Some(owner.1))
 }

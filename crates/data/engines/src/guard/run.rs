@@ -267,7 +267,7 @@ impl Guard {
 
     fn set_timer(&self, at_ns: Option<u64>) {
         let _ = match at_ns {
-            // Zero would disarm the timer; the deadline itself is checked after every event.
+            // Use at least 1 ns, because zero would disarm the timer. The deadline itself is checked after every event.
             Some(ns) => {
                 let ns = i64::try_from(ns.max(1)).unwrap_or(i64::MAX);
                 let at = TimeSpec::new(ns / 1_000_000_000, ns % 1_000_000_000);

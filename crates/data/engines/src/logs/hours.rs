@@ -128,7 +128,7 @@ mod tests {
     fn each_hour_has_what_was_written_in_it() {
         let mut hours = Hours::default();
         assert_eq!(bounds(&hours, 5), [(9, 0, 5)]);
-        // Time, size of the log.
+        // Each pair is the current hour and the log's size at that time.
         for (now, size) in [
             (100, 0),
             (101, 0),

@@ -14,9 +14,9 @@ use crate::error::EngineError;
 pub struct LogStretch {
     /// The beginning of its hour, in milliseconds since the Unix epoch; none where the log is not split by hour.
     pub hour_ms: Option<u64>,
-    /// Where it begins.
+    /// The offset in the log at which this part begins.
     pub from: u64,
-    /// Where it ends.
+    /// The offset in the log at which this part ends.
     pub to: u64,
     /// When it was last added to, in milliseconds since the Unix epoch.
     pub written_ms: u64,

@@ -44,7 +44,7 @@ impl MemberPaths {
     pub fn discard_fresh(&self) -> Result<(), EngineError> {
         let fresh = self.fresh();
         let failed = || EngineError::io(format!("remove {}", fresh.display()));
-        // Remove the marker first, so that a half-deleted copy is never mistaken for a complete replacement.
+        // Remove `member.json` first, so that a half-deleted copy is never mistaken for a complete replacement.
         if fresh.exists() {
             durable::remove(&fresh.join("member.json")).map_err(failed())?;
         }

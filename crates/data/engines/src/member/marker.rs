@@ -53,10 +53,10 @@ struct Envelope {
 }
 
 impl MemberMarker {
-    /// Writes the marker durably.
+    /// Writes `member.json`, which identifies the member's folder, durably.
     ///
     /// # Errors
-    /// [`EngineError::Io`]; the older marker then still stands.
+    /// [`EngineError::Io`]; the previous file is then unchanged.
     pub fn write(&self, paths: &MemberPaths, account: &EngineAccount) -> Result<(), EngineError> {
         let failed = || EngineError::io(format!("write {}", paths.marker().display()));
         let envelope = Envelope {
@@ -69,11 +69,10 @@ impl MemberMarker {
         durable::write_whole(&paths.marker(), &text, 0o600, account).map_err(failed())
     }
 
-    /// Reads the marker; `None` when there is none.
+    /// Reads `member.json`, which identifies the member's folder; `None` if it is missing.
     ///
     /// # Errors
-    /// [`EngineError::Io`] when it cannot be read, [`EngineError::Unexpected`] when it is of
-    /// another version or damaged.
+    /// [`EngineError::Io`] when it cannot be read, [`EngineError::Unexpected`] when it is of another version or damaged.
     pub fn read(paths: &MemberPaths) -> Result<Option<MemberMarker>, EngineError> {
         let path = paths.marker();
         let wrong = |answer: String| EngineError::Unexpected {

@@ -187,7 +187,7 @@ impl MemberPaths {
         self.folder.prepare(account)
     }
 
-    /// Prepares for a start: clears an earlier run's processes and stale PID files.
+    /// Prepares for a server's start: kills leftover processes, and removes stale PID and signal files.
     pub async fn clear(&self, account: &EngineAccount) -> Result<(), EngineError> {
         self.folder.prepare_socket(account)?;
         // The process ids in these files may belong to anybody by now.

@@ -44,7 +44,7 @@ impl MemberPaths {
         if !self.has_upgrade() {
             return Ok(());
         }
-        // Remove the marker first, so that a half-deleted copy is never mistaken for a complete one.
+        // Remove `member.json` first, so that a half-deleted copy is never mistaken for a complete one.
         durable::remove(&self.upgrade().join("member.json")).map_err(failed())?;
         durable::remove_tree(&self.upgrade()).map_err(failed())
     }

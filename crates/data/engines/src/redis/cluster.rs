@@ -34,7 +34,7 @@ impl ClusterNodeId {
 /// One node, as one server of the cluster sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterNode {
-    /// Its name.
+    /// The node's id in the cluster.
     pub id: ClusterNodeId,
     /// Where clients reach it; none when that is not known any more.
     pub address: Option<SocketAddr>,

@@ -16,12 +16,12 @@ const MIGRATE_MAX: Duration = Duration::from_secs(10);
 /// How a replica is promoted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Promotion {
-    /// The primary holds writes back until the replica has everything, and most primaries agree.
+    /// A planned failover: the primary pauses writes until the replica has caught up, and a majority of primaries agrees.
     Coordinated,
     /// `CLUSTER FAILOVER FORCE`: starts an election even if the primary is not considered down. It raises the cluster's epoch
     /// even if nobody can vote.
     Vote,
-    /// At once, without asking anybody: for a cluster in which most primaries are gone.
+    /// `CLUSTER FAILOVER TAKEOVER`: promotes at once and without an election, for a cluster in which most primaries are gone.
     TakeOver,
 }
 

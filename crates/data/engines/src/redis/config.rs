@@ -24,7 +24,7 @@ pub enum RedisTls {
     Only,
 }
 
-/// A server of a cluster that does not answer for so long is considered down: its replicas then ask for votes.
+/// Redis's `cluster-node-timeout`: a server that is silent for this long is considered down, and its replicas start an election.
 const CLUSTER_NODE_TIMEOUT_MS: u32 = 1_500;
 
 /// A server's settings for cluster mode. Its primary is recorded in `nodes.conf`, not in the configuration.
@@ -154,7 +154,7 @@ impl RedisConfig {
         }
         if self.extras.log_sync == Some(LogSync::Always) {
             line("appendfsync", &["always"])?;
-            // The proxy's durability gate needs `DEBUG`. Clients' accounts may not run it.
+            // The proxy that delays replies until writes are durable needs `DEBUG`. Clients' accounts may not run it.
             line("enable-debug-command", &["local"])?;
         }
         if self.extras.log_sync.is_some() {

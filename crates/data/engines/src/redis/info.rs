@@ -91,7 +91,8 @@ impl ServerInfo {
             copying: is("master_sync_in_progress", "1"),
             was_linked: !is("master_link_down_since_seconds", "-1"),
         });
-        // A fenced replica that loses its link forgets its primary, and shows offset 1. Its backlog still tells what it has applied.
+        // A replica with paused writes that loses its link forgets its primary, and shows offset 1. Its backlog's offset still
+        // shows what it has applied.
         let has_forgotten = is("slave_repl_offset", "1") && !is("cluster_enabled", "1");
         let offset = match &replica {
             Some(link) if has_forgotten && !link.copying => number("master_repl_offset").max(1),

@@ -175,7 +175,7 @@ impl RedisPaths {
         self.client_tls().write(account, pem)
     }
 
-    /// Makes ready for a start: no process of an earlier run, no socket, and no unfinished save.
+    /// Prepares for a server's start: kills leftover processes, and removes stale sockets and unfinished saves.
     pub(crate) async fn clear(&self) -> Result<(), EngineError> {
         strays::clear(&self.folder, &self.data(), &[]).await?;
         remove_unfinished_saves(&self.data()).map_err(EngineError::io("remove unfinished saves"))

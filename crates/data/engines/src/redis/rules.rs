@@ -5,7 +5,7 @@
 
 use crate::discover_cache::{RedisFlavour, RedisInstall, numbers};
 
-/// A version that no server has.
+/// A version above all real ones, for commands that Redis or Valkey never got.
 const NEVER: [u32; 2] = [u32::MAX, 0];
 
 /// Commands that Redis 7.0 lacks, with the first Redis and the first Valkey that have them.

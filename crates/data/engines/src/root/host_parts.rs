@@ -24,7 +24,7 @@ pub(super) fn mount_memory(at: &Path, options: &str) -> io::Result<()> {
         .map_err(|e| during("mount a file system in memory over", at)(e.into()))
 }
 
-/// Makes an engine's own `/dev` and `/tmp` below `made`.
+/// Creates a sandboxed engine's private `/dev` and `/tmp` below the folder `made`, and returns their bind mounts.
 pub(super) fn scratch(made: &Path) -> io::Result<[BindMount; 2]> {
     for (folder, options) in [("tmp", "size=256m"), ("dev/shm", "size=50%")] {
         make_place(&made.join(folder), true)?;

@@ -10,7 +10,7 @@ use crate::redis::{HIDDEN_CONFIG, RedisClient, SENTINEL_ACCOUNT};
 /// The channel on which Sentinels announce themselves.
 const HELLO_CHANNEL: &str = "__sentinel__:hello";
 
-/// A ping that is unanswered for this long makes a primary silent.
+/// A primary counts as unresponsive once a Sentinel's ping has been unanswered for this long.
 const SILENT_AFTER_MS: u64 = 200;
 
 /// The settings with which a Sentinel monitors a primary.
@@ -31,11 +31,11 @@ pub struct Watching {
 /// A primary's state, as a Sentinel reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WatchedMaster {
-    /// The name.
+    /// The name under which the Sentinel monitors the primary.
     pub name: String,
     /// Where it is.
     pub address: SocketAddr,
-    /// How many Sentinels must agree, for this one to replace it.
+    /// How many Sentinels must agree that the primary is down before this Sentinel starts a failover.
     pub quorum: u16,
     /// The epoch in which the primary was elected; 0 if it never was.
     pub config_epoch: u64,

@@ -41,7 +41,7 @@ pub struct TrialError {
     cause: Box<EngineError>,
 }
 
-/// Names the step that an error belongs to.
+/// Returns a function that wraps an error with the name of the smoke test's step that failed.
 pub fn during(step: &'static str) -> impl FnOnce(EngineError) -> TrialError {
     move |cause| TrialError {
         step,
@@ -92,7 +92,7 @@ pub fn secret() -> String {
     hex::encode(rand::random::<[u8; 16]>())
 }
 
-/// Waits until a follower has what its source wrote after the copy.
+/// Waits until the smoke test's replica has received what its source wrote after the base copy.
 pub async fn wait_followed<F>(has_it: impl Fn() -> F) -> Result<(), EngineError>
 where
     F: Future<Output = Result<bool, EngineError>>,

@@ -8,7 +8,7 @@ pub(crate) fn in_an_hour() -> Instant {
     Instant::now() + Duration::from_secs(3_600)
 }
 
-/// Checksums all tables, in runs that each have time for only one checksum query.
+/// Checksums all tables, in passes that each have time for only one checksum query.
 pub(crate) async fn rotation(take: impl AsyncFn(Option<Rotation>) -> Checksums) -> Vec<Checksums> {
     let mut runs = vec![take(None).await];
     while let Some(next) = runs.last().unwrap().next.clone() {

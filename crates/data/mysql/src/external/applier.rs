@@ -70,7 +70,7 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
         }
     }
     let rows = match server.ask(DOING, &Order::question()).await {
-        // Somebody has dropped the tables, and the replication configuration with them.
+        // A user has dropped the tables for external replication, and the replication configuration with them.
         Err(error) if error.mysql_code() == Some(NO_SUCH_TABLE) => return Ok(()),
         rows => rows?,
     };

@@ -90,7 +90,7 @@ pub(super) fn session(query: &QueryEvent<'_>, second: u32, flavour: Flavour) -> 
         set.push(format!("pseudo_thread_id = {}", query.thread_id()));
     }
     let set = set.join(", ");
-    // The servers take the time as a float and cut it off: a quarter of a microsecond keeps the last digit.
+    // The servers parse `timestamp` as a float and truncate it, so append a quarter of a microsecond to preserve the last digit.
     Some(format!("SET {set}, timestamp = {second}.{micros:06}25"))
 }
 

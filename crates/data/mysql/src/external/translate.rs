@@ -60,7 +60,7 @@ pub(super) enum Step {
     Doubt(String),
     /// The transaction is complete. Holds the position after it.
     Commit(Place),
-    /// The source has sent all that it has.
+    /// The source has sent all of its binlog, up to this position.
     Idle(Place),
 }
 
@@ -249,7 +249,7 @@ impl Translator {
             );
             return Err(Halt::Lasting(query.error_code(), why));
         }
-        // `CREATE TABLE … SELECT` is logged as a transaction.
+        // A DDL statement commits implicitly. Check the text too, because `CREATE TABLE … SELECT` is logged inside a transaction.
         if !self.is_open || begins(sql, &["CREATE TABLE", "CREATE OR REPLACE TABLE"]) {
             self.steps.push(Step::Doubt(first_words(query)));
         }

@@ -90,7 +90,7 @@ impl FollowState {
 /// A replication error, with the server's error code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Trouble {
-    /// The source refuses, or lacks what is asked of it.
+    /// The receiver failed: the source refuses the connection, or lacks the requested binlog.
     Receiving(u32),
     /// The applier failed on a received event.
     Applying(u32),

@@ -15,7 +15,7 @@ use crate::running::RunningMysql;
 /// The state that a replica reports when it has nothing left to apply.
 const ALL_READ: &str = "has read all relay log";
 
-/// Has the server follow `source`, from where its own files end. It may have followed another one before.
+/// Starts replicating from `source`, at the position where the server's own data ends. It may have had another source before.
 pub(super) async fn follow(server: &RunningMysql, source: &Source) -> Result<(), EngineError> {
     let doing = "follow the writer";
     server.run(doing, "STOP SLAVE").await?;
@@ -85,7 +85,7 @@ pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, Engine
     Ok(false)
 }
 
-/// Where the first transaction is that a follower has received and not applied.
+/// The relay log file and offset of the first transaction that a follower has received but not applied.
 async fn first_unapplied(server: &RunningMysql) -> Result<Option<(String, u64)>, EngineError> {
     let Positions { logged, noted } = positions(server).await?;
     let mut applied = GtidSet::default();
@@ -192,7 +192,7 @@ async fn applied(server: &RunningMysql) -> Result<String, EngineError> {
     Ok(text(&applied, "@@GLOBAL.gtid_slave_pos").unwrap_or_default())
 }
 
-/// How many transactions a position stands for: all servers log in one domain, one after the other.
+/// The number of transactions up to a MariaDB GTID position. That is its sequence number, since all servers log in one domain.
 pub(crate) fn sequence(position: &str) -> Option<u64> {
     position.rsplit('-').next()?.parse().ok()
 }

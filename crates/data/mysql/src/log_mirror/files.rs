@@ -111,7 +111,8 @@ impl LogMirror {
         for (name, held) in &self.held {
             let size = sizes.get(name);
             if size.is_some_and(|size| size < held) {
-                // A primary that has crashed cuts off what it had not synced.
+                // The primary's file has shrunk: after a crash it truncates what it had not synced. So the mirror is no longer
+                // known to be complete.
                 self.whole.clear();
             }
             gone.extend(size.is_none_or(|size| size < held).then(|| name.clone()));

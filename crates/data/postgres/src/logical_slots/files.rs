@@ -122,12 +122,12 @@ fn names_in(folder: &Path) -> Result<BTreeSet<String>, EngineError> {
     names.map_err(EngineError::io(format!("list {}", folder.display())))
 }
 
-/// `snapbuild.c`: `0-16B3748.snap`.
+/// Parses the LSN from the name of a serialized decoding snapshot, such as `0-16B3748.snap` (`snapbuild.c`).
 fn snapshot_position(name: &str) -> Option<WalPosition> {
     name.strip_suffix(".snap")?.replace('-', "/").parse().ok()
 }
 
-/// `rewriteheap.h`: `map-DATABASE-TABLE-0_16B3748-XID-XID`.
+/// Parses the LSN from the name of a rewrite mapping file, such as `map-DATABASE-TABLE-0_16B3748-XID-XID` (`rewriteheap.h`).
 fn mapping_position(name: &str) -> Option<WalPosition> {
     let position = name.strip_prefix("map-")?.split('-').nth(2)?;
     position.replace('_', "/").parse().ok()

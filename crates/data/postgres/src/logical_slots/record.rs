@@ -14,7 +14,7 @@ const TABLE: &str = "public.logical_slots_1";
 /// A snapshot of all logical slots of a primary.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SlotRecord {
-    /// The primary that wrote it.
+    /// Identifies the primary that recorded these slots.
     pub(super) author: String,
     pub(super) slots: Vec<RecordedSlot>,
 }

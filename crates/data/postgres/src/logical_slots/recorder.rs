@@ -16,15 +16,15 @@ use crate::running::RunningPostgres;
 
 /// Interval for recording the slots' progress. After a failover, consumers may receive this much of the changes again.
 const RECORD_EVERY: Duration = Duration::from_secs(2);
-/// Maximum attempts in one round to capture logical slots that keep advancing.
+/// The most consecutive attempts to capture logical slots that keep advancing meanwhile.
 const TRIES_MAX: u32 = 5;
 /// The file that backends create to have the logical slots recorded at once (`module/slot_changes.c`).
 const REQUEST: &str = "pg_stat_tmp/quorate_slots";
 
-/// Records the logical slots of one run of a server that takes writes.
+/// Records a primary's logical slots for a failover. Its state is valid until the server restarts.
 #[derive(Debug, Default)]
 pub struct SlotRecorder {
-    /// Whether the server runs with `wal_level = logical`; none before the first round.
+    /// Whether the server runs with `wal_level = logical`; none until that is first checked.
     is_logical: Option<bool>,
     /// The record that the table holds; none while that is unknown.
     written: Option<Written>,
@@ -123,7 +123,7 @@ impl SlotRecorder {
 fn take_request(server: &RunningPostgres) -> io::Result<Option<PathBuf>> {
     let request = server.paths().data().join(REQUEST);
     let taken = request.with_extension("taken");
-    // A request that a failed round had claimed is served first.
+    // First serve a request that an earlier, failed attempt had already claimed.
     if taken.try_exists()? {
         return Ok(Some(taken));
     }

@@ -30,7 +30,8 @@ pub(super) fn refusal(said: &str, read: impl Fn(&Path) -> Option<String>) -> Str
         let file = Path::new(line);
         let details = file.is_absolute().then(|| read(file)).flatten();
         match details {
-            // Skip noise, including the "Checking" line that `pg_upgrade` leaves when it dies during a check.
+            // Skip irrelevant lines of `pg_upgrade`'s output, including the unfinished "Checking" line that it leaves when it dies
+            // during a check.
             _ if line.is_empty()
                 || line.starts_with("Checking ")
                 || *line == "Failure, exiting" => {}

@@ -35,8 +35,8 @@ pub async fn renew_roles(
 ) -> Result<(), EngineError> {
     let admin = server.admin().await?;
     run(&admin, "renew the roles", &grant_predefined(version)).await?;
-    // Clear the migration marker, so that `keep_up` runs again. `pg_upgrade` keeps that comment, but not our objects in
-    // `pg_catalog`.
+    // Clear the database comment that records our last migration, so that `keep_up` runs again. `pg_upgrade` keeps that comment,
+    // but not our objects in `pg_catalog`.
     let forget = format!("COMMENT ON DATABASE {ADMIN_DATABASE} IS NULL");
     run(&admin, "have the databases looked after", &forget).await?;
     if locales::are_used(&server.paths().data()) {

@@ -65,7 +65,8 @@ impl PostgresUpgrade {
         let server = PostgresServer::new(self.new.clone(), self.place.clone(), Limits::default());
         let running = server.start(config.clone(), None, EMPTY_WAIT).await?;
         if locales::are_used(&self.place.data()) {
-            // Users' databases are created from these templates. Objects in `pg_catalog` are not dumped.
+            // Add the bundled collations to the templates, from which `pg_upgrade` creates users' databases: it does not dump
+            // objects in `pg_catalog`.
             for database in ["template1", "postgres", "template0"] {
                 add_collations(&running, database).await?;
             }
@@ -163,7 +164,8 @@ impl PostgresUpgrade {
         let new = &self.new.install;
         let account = &self.new.account;
         let mut programs = OldPrograms::provide(old, new, place.root(), account, &shown)?;
-        // PostgreSQL takes a server that it cannot signal for dead, and would start a second one on its data.
+        // Let the sandboxed tool signal the running server. PostgreSQL considers a server dead if it cannot signal it, and would
+        // start a second one on its data.
         programs.view.signals_server = locked != paths;
         // This command prefix lets both the old and the new server find the bundled locales.
         let mut command = match [paths, place]

@@ -7,7 +7,7 @@ use super::*;
 const SEGMENT: u64 = 4 * PAGE_BYTES;
 const DATABASE: u8 = 4;
 
-/// A log from position 0 on, and the start of its last record.
+/// A synthetic WAL that begins at position 0, and the start of its last record.
 #[derive(Default)]
 struct Log(Vec<u8>, WalPosition);
 

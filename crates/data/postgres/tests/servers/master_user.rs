@@ -187,7 +187,8 @@ async fn no_function_of_a_users_runs_with_a_superusers_permissions() {
     assert_eq!(stdout(&member.psql(&ca, role)), "f");
 }
 
-/// pg_partman has tables; pg_repack a trigger that takes its owner's privileges and runs what its arguments say.
+/// An extension's objects belong to its creator, and allow no privilege escalation. `pg_partman` has tables, and `pg_repack` a
+/// trigger that runs its arguments with its owner's privileges.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_an_extension_brings_is_its_creators_and_lends_nobody_permissions() {
     let bed = Bed::new();

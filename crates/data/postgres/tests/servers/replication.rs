@@ -180,7 +180,7 @@ async fn a_copy_without_a_certificate_or_source_leaves_nothing_that_looks_whole(
     let second = bed.member("m2");
     let mut upstream = second.upstream(&first);
     upstream.slot = None;
-    // The server's certificate proves another name than the replication role's.
+    // Present the server certificate as the client's. It does not name the replication role, so the backup must be refused.
     upstream.tls = second.paths.server_tls();
     match second.tools.base_backup(&upstream).await {
         Err(EngineError::Tool { detail, .. }) => {
@@ -240,7 +240,7 @@ async fn a_lag_names_its_delay_and_leaves_out_the_idle_time_before_it() {
     ] {
         admin.batch_execute(statement).await.unwrap();
     }
-    // A commit may come before the reload.
+    // Keep inserting, because a commit may be replayed before the standby has reloaded its delay setting.
     let lag = lag_when(&follower, |lag| {
         stdout(&first.psql(&bed.ca(), "INSERT INTO t VALUES (1)"));
         lag.wait == Some(ReplayWait::Delay) && lag.ms > Some(0)

@@ -17,7 +17,7 @@ use crate::pool::{Login, Pooled};
 use crate::registry::Client;
 use crate::shared::{Server, Shared};
 
-/// The flags that describe a session, and not its last statement. 0x8000 is MariaDB's ANSI_QUOTES.
+/// MySQL's status flags that describe the session, and not its last statement. 0x8000 is MariaDB's `ANSI_QUOTES`.
 pub(super) const SESSION_STATUS: StatusFlags = StatusFlags::SERVER_STATUS_IN_TRANS
     .union(StatusFlags::SERVER_STATUS_AUTOCOMMIT)
     .union(StatusFlags::SERVER_STATUS_NO_BACKSLASH_ESCAPES)
@@ -29,7 +29,7 @@ pub(crate) struct Connection {
     pub(super) is_mariadb: bool,
     pub(super) status: StatusFlags,
     pub(super) initial_status: StatusFlags,
-    /// The variables that a login sets and a reset may not.
+    /// The session variables as they were after the login. A connection reset may not restore them.
     pub(super) initial: Variables,
     /// `init_connect` and the proxy's init query, which a reset undoes.
     pub(super) scripts: Vec<Vec<u8>>,

@@ -27,7 +27,8 @@ const BEHAVIOUR: Flags = Flags::CLIENT_FOUND_ROWS
     .union(Flags::CLIENT_MULTI_STATEMENTS)
     .union(Flags::CLIENT_MULTI_RESULTS)
     .union(Flags::CLIENT_PS_MULTI_RESULTS);
-/// Capabilities used with both clients and servers. None changes the form of a response, so packets pass as they are.
+/// The MySQL capability flags used with both clients and servers. None changes the format of a response, so packets are relayed
+/// unchanged.
 pub(super) const BASIC: Flags = Flags::CLIENT_LONG_PASSWORD
     .union(Flags::CLIENT_LONG_FLAG)
     .union(Flags::CLIENT_CONNECT_WITH_DB)
@@ -53,7 +54,7 @@ pub(super) fn flags_of(options: &[u8]) -> Result<Flags> {
     Fields(options).u32_le().map(Flags::from_bits_retain)
 }
 
-/// A hashing plugin's proof of a password.
+/// The challenge response with which a MySQL authentication plugin proves a password.
 pub(super) fn scramble(plugin: &[u8], nonce: &[u8], password: &str) -> Vec<u8> {
     let proof = if plugin == SHA2 {
         scramble_sha256(nonce, password.as_bytes()).map(Vec::from)

@@ -12,7 +12,7 @@ pub(super) enum Next {
     Result,
     Column,
     Row,
-    /// The first of the response to a PREPARE.
+    /// The first packet of the response to a PREPARE.
     Prepared,
     /// A fixed number of packets of any kind.
     Packets(usize),
@@ -23,7 +23,7 @@ pub(super) enum Next {
 
 pub(super) struct Response {
     pub(super) next: Next,
-    /// None after an error, which carries no status.
+    /// The server's status flags from the response; none after an error packet, which has none.
     pub(super) status: Option<StatusFlags>,
     pub(super) has_failed: bool,
     /// Whether any statement has succeeded.

@@ -83,7 +83,7 @@ impl Statements {
             return Ok(argument.to_vec());
         };
         let mut fields = Fields(argument);
-        // Id, flags, iterations, and the bitmap of NULLs.
+        // The fixed part of an EXECUTE: statement id, flags, iteration count, and the bitmap of NULL parameters.
         let head = fields.bytes(9 + statement.parameters.div_ceil(8))?;
         if fields.byte()? != 0 {
             *types = fields.bytes(2 * statement.parameters)?.to_vec();

@@ -59,7 +59,7 @@ pub(crate) struct Lease<C: Pooled> {
     pub(crate) number: u64,
     /// The number of the previous lease (borrow) of the same connection.
     pub(crate) previous: Option<u64>,
-    /// None until the holder has connected.
+    /// The server connection; none until the borrower has opened it.
     connection: Option<Box<C>>,
     is_pinned: bool,
     is_reusable: bool,

@@ -15,7 +15,7 @@ pub(super) type PoolState<C> = State<C, oneshot::Sender<Lease<C>>>;
 
 pub(crate) struct Pool<C: Pooled> {
     state: Mutex<PoolState<C>>,
-    /// Changed only under the lock of `state`.
+    /// The servers that this pool connects to. It is changed only while `state` is locked.
     pub(crate) route: watch::Sender<Route>,
     /// Wakes the sessions that hold a connection which they could return to the pool.
     pub(crate) wanted: Notify,

@@ -88,7 +88,7 @@ pub(super) struct State<C, R> {
     pub(super) logged_pins: BTreeMap<(String, String), Instant>,
     pub(super) server_max: usize,
     pub(super) share: f64,
-    /// Connections whose borrow has this sequence number or a lower one are not reused.
+    /// Connections whose last borrow has this sequence number or a lower one are stale, and are not reused.
     pub(super) stale_up_to: u64,
     pub(super) usage: Usage,
 }

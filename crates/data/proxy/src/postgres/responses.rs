@@ -58,8 +58,8 @@ impl Attached<'_> {
                 serial,
                 name,
             }) => {
-                // After a SET, the session's settings digest no longer identifies the settings that the statement was parsed
-                // with.
+                // Mark the server's prepared statement as reusable only if it was not deallocated and no setting has changed: after
+                // a SET, its digest no longer identifies the settings that it was parsed with.
                 let is_current = serial > self.progress.dropped_at
                     && !self.progress.needs_inspection
                     && !self.progress.has_changed_settings;

@@ -52,7 +52,7 @@ impl Keys {
 pub(super) struct Exchange {
     client_first: String,
     pub(super) challenge: String,
-    /// The client's last message, up to its proof.
+    /// The expected text of the client's final SCRAM message, without its proof.
     expected: String,
 }
 
@@ -78,7 +78,7 @@ impl Exchange {
         })
     }
 
-    /// The server's last message, if the proof holds.
+    /// Verifies the client's proof, and returns the server's final SCRAM message if it is valid.
     pub(super) fn finish(&self, salted: &[u8], last: &str) -> Option<String> {
         let proof = BASE64
             .decode(last.strip_prefix(&self.expected)?.strip_prefix(",p=")?)

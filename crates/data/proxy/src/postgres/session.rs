@@ -67,7 +67,7 @@ impl Session {
 /// Drops the messages that mean nothing between transactions, and returns the tag of the next one.
 pub(super) fn next_request(input: &mut BytesMut) -> Result<Option<u8>> {
     while let Some(message) = peek(input, MESSAGE_BYTES_MAX)? {
-        // A Flush, or the rest of a COPY that has failed.
+        // Skip a `Flush`, and the remaining messages of a failed COPY.
         if !matches!(message.tag, b'H' | b'd' | b'c' | b'f') {
             return Ok(Some(message.tag));
         }

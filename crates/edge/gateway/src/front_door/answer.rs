@@ -60,7 +60,7 @@ fn escape(text: &str) -> String {
     out
 }
 
-/// 413.
+/// 413 for a request body above the size limit.
 pub(crate) fn too_large(bytes_max: u32) -> FrontDoorError {
     FrontDoorError {
         status: StatusCode::PAYLOAD_TOO_LARGE,
@@ -69,7 +69,7 @@ pub(crate) fn too_large(bytes_max: u32) -> FrontDoorError {
     }
 }
 
-/// 408.
+/// 408 for a request whose headers or body did not arrive in time.
 pub(crate) fn too_slow(what: &str) -> FrontDoorError {
     FrontDoorError {
         status: StatusCode::REQUEST_TIMEOUT,
@@ -87,7 +87,7 @@ pub(crate) fn broken_body() -> FrontDoorError {
     }
 }
 
-/// 503.
+/// 503 when the memory budget for request bodies is exhausted.
 pub(crate) fn overloaded() -> FrontDoorError {
     FrontDoorError {
         status: StatusCode::SERVICE_UNAVAILABLE,

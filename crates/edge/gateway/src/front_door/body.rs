@@ -35,7 +35,7 @@ pub(crate) async fn read(
         });
     }
     let deadline = Instant::now() + config.body_timeout();
-    // A chunked body does not say its length.
+    // A chunked body announces no length, so assume the maximum.
     let announced = body.size_hint().upper();
     let length = u32::try_from(announced.unwrap_or(u64::from(bytes_max)))
         .ok()

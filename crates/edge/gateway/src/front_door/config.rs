@@ -58,10 +58,10 @@ impl Default for FrontDoorConfig {
 }
 
 impl FrontDoorConfig {
-    /// Says what is wrong with the settings.
+    /// Validates the API listener's settings.
     ///
     /// # Errors
-    /// A sentence naming the field.
+    /// A sentence naming the invalid field.
     pub fn validate(&self) -> Result<(), String> {
         if self.body_bytes_max > self.bodies_bytes_max {
             return Err(String::from(

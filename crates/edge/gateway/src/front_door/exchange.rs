@@ -160,7 +160,7 @@ fn with_headers(mut response: Reply, request: &Parts, request_id: &str) -> Reply
         pages::allow_origin(headers);
     }
     if is_forwarded {
-        // A page from a bucket must not run with the console's origin.
+        // Sandbox forwarded responses: an HTML page from an S3 bucket must not run with the console's origin.
         headers.append(
             "content-security-policy",
             HeaderValue::from_static("sandbox allow-scripts allow-forms allow-downloads"),

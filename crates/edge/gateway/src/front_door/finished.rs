@@ -1,7 +1,7 @@
-//! Work that is finished once it has begun, whether or not anybody waits for it.
+//! Futures that run to completion even if their caller is cancelled.
 //!
-//! The future runs in the waiter's task. Only if the waiter is dropped does it get a task of its own: a task for each request
-//! would cost more than the signature's check.
+//! The future runs in the waiter's task. Only if the waiter is dropped does it get a task of its own: a task for each request would
+//! cost more than the signature's check.
 
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};

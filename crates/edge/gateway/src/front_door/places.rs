@@ -173,7 +173,7 @@ mod tests {
                 &[(1, true, Some(3)), (1, true, Some(4)), (1, true, None)],
                 1,
             ),
-            // The victim comes from the address with the most connections.
+            // The evicted connection belongs to the address with the most connections.
             (
                 &[
                     (1, false, Some(9)),

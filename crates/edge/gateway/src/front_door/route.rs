@@ -299,7 +299,7 @@ impl ApiRequest<'_> {
         }))
     }
 
-    /// Calls the service: a client that goes away does not stop a call halfway, and a panic costs one answer.
+    /// Calls the service so that a client's disconnect does not cancel the call halfway, and a panic fails only this request.
     async fn call(
         &self,
         caller: Caller,

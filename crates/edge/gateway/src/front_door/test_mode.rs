@@ -16,7 +16,7 @@ pub const RESET_PATH: &str = "/_quorate/reset";
 pub struct TestMode {
     /// The account of every caller.
     pub account: AccountId,
-    /// The regions that run. The first one answers for all other names.
+    /// The running regions. The first one also serves requests for any other region name.
     pub regions: Vec<RegionName>,
     /// Requests run here, so that a reset ends them and all tasks that they have started.
     pub runtime: Handle,

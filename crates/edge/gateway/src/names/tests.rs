@@ -37,7 +37,7 @@ async fn world(stale_ms: u64, failing_percent: u8) -> World {
         };
         let note = PathBuf::from("/nowhere/names");
         match start(config, &relay, note, &stop).await {
-            // The port chosen for UDP is taken for TCP, so try again.
+            // The port that was chosen for UDP is already in use for TCP, so try another.
             Err(e) if e.to_string().contains("in use") => {}
             started => break started.unwrap(),
         }

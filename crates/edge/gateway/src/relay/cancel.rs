@@ -8,12 +8,12 @@ use std::net::SocketAddr;
 use quorate_base::RegionName;
 use quorate_control::Boxed;
 
-/// The longest cancel request, and so what must be seen to know one: length, code, process id, and a key of four bytes, or
-/// of up to 256 from protocol 3.2 on (PostgreSQL, "Message Formats", CancelRequest).
+/// The maximum size of a PostgreSQL cancel request: length, code, process id, and a key of four bytes, or of up to 256 from
+/// protocol 3.2 on (PostgreSQL, "Message Formats", `CancelRequest`).
 pub(crate) const CANCEL_BYTES_MAX: usize = 268;
 const CANCEL_BYTES_MIN: usize = 16;
 
-/// 1234.5678.
+/// The request code of PostgreSQL's `CancelRequest`: 1234 and 5678, as two 16-bit numbers.
 const CANCEL_CODE: [u8; 4] = [0x04, 0xd2, 0x16, 0x2e];
 
 /// Delivers PostgreSQL cancel requests to the node that runs the target database.
@@ -49,7 +49,8 @@ pub(crate) fn classify(first: &[u8]) -> Opening {
         return Opening::Session;
     }
     let Some(length) = length.first_chunk::<4>() else {
-        // Lengths below 65,536 begin with two zeros; direct TLS, for one, does not.
+        // A cancel request is shorter than 65,536 bytes, so its length begins with two zero bytes. A direct TLS handshake, for
+        // example, does not.
         let is_short = length.iter().take(2).all(|byte| *byte == 0);
         return if is_short {
             Opening::Unclear

@@ -39,7 +39,7 @@ pub struct RelayConfig {
     pub connections_max: usize,
     /// The file descriptor budget for all endpoints' connections. One endpoint may use no more than remains free for the others.
     pub files_max: usize,
-    /// How long a client of PostgreSQL, which speaks first, may say nothing.
+    /// How long a PostgreSQL client may stay silent after connecting. In that protocol the client speaks first.
     pub first_byte_ms: u64,
     /// Idle time before the first TCP keepalive probe.
     pub keepalive_idle_s: u64,
@@ -86,10 +86,10 @@ impl RelayConfig {
         })
     }
 
-    /// Says what is wrong with the settings.
+    /// Validates the relays' settings.
     ///
     /// # Errors
-    /// A sentence naming the field.
+    /// A sentence naming the invalid field.
     pub fn validate(&self) -> Result<(), String> {
         if self.port_first == 0 || self.port_first > self.port_last {
             return Err(String::from(

@@ -55,7 +55,7 @@ pub(crate) async fn lead(line: &Line) {
 struct Leader<'s> {
     steering: &'s Steering,
     at: SocketAddrV4,
-    /// The targets to which connections were steered since the last cut.
+    /// The targets to which the kernel has steered connections since those were last reset.
     led: BTreeSet<(Epoch, SocketAddr)>,
 }
 

@@ -153,7 +153,7 @@ fn hand_over(line: &Arc<Line>, client: TcpStream, peer: SocketAddr) -> io::Resul
 /// The protocol's "too many connections" error. Empty for an unknown protocol.
 fn refusal(protocol: EndpointProtocol) -> &'static [u8] {
     match protocol {
-        // ErrorResponse, which a server may send before the client has said anything.
+        // A PostgreSQL `ErrorResponse`, which a server may send before the client's first message.
         EndpointProtocol::Postgres => {
             b"E\0\0\0\x41SFATAL\0VFATAL\0C53300\0Mthe endpoint has too many connections\0\0"
         }

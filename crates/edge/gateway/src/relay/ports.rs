@@ -20,8 +20,8 @@ pub(crate) struct Reservations {
 }
 
 impl Reservations {
-    /// Binds `wanted`, else its port at the first address that has it free, else the first free port of the range; none when all
-    /// are taken. `owned` says where endpoints are already, whether or not they are currently bound.
+    /// Binds `wanted`, else its port on the first address where that is free, else the first free port of the range; none if all
+    /// are taken. `owned` has the addresses of existing endpoints, whether or not they are currently bound.
     pub(crate) fn reserve(
         &self,
         wanted: EndpointAddress,

@@ -19,7 +19,7 @@ const HOLDS: Duration = Duration::from_millis(100);
 /// The probe's startup message: protocol 3.0, and a user that does not exist. `pg_hba.conf` lets it reach the password prompt, so
 /// the server logs nothing.
 pub(crate) const GREETING: &[u8] = b"\0\0\0\x29\0\x03\0\0user\0rdsprobe\0database\0rdsadmin\0\0";
-/// In the answer of a server that starts, stops or recovers: the field with the state `cannot_connect_now`.
+/// The error field with SQLSTATE `cannot_connect_now`, which a server sends while it starts, stops or recovers.
 const NOT_NOW: &[u8] = b"C57P03\0";
 const ANSWER_BYTES_MAX: usize = 1024;
 

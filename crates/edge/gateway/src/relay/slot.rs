@@ -53,7 +53,7 @@ struct Members {
     next: u64,
 }
 
-/// A connection: where it goes, and its task.
+/// A relayed connection: its target's address, and the handle that aborts its task.
 struct Member {
     address: SocketAddr,
     task: AbortHandle,
@@ -95,8 +95,7 @@ impl Slot {
         targets.addresses.get(at).copied()
     }
 
-    /// Takes new targets and cuts the connections of an older epoch, and those to targets that are gone; returns how many
-    /// there were.
+    /// Sets the endpoint's targets, and cuts the connections of an older epoch or to a removed target. Returns how many were cut.
     pub(crate) fn set(&self, targets: Targets) -> usize {
         let mut members = self.members.lock().expect("no holder of the lock panics");
         let mut cut = 0;

@@ -254,7 +254,7 @@ async fn a_reader_that_stops_stops_the_writer() {
             server.write_all(&block).await.unwrap();
         }
     });
-    // Kernel buffers fill, then nothing moves although the writer has more.
+    // Once the kernel's buffers are full, the relay must stop carrying bytes, although the writer has more.
     let mut carried = 0;
     loop {
         tokio::time::sleep(Duration::from_millis(100)).await;
@@ -307,7 +307,7 @@ async fn a_change_of_epoch_cuts_what_hangs_on_the_old_target() {
     world.set(port, Some(new.local_addr().unwrap()), 2).await;
     let mut server = accepted(&new).await;
     expect(&mut server, b"early").await;
-    // The same address under another epoch is another database.
+    // The same address at another epoch counts as another database server, so the connection is cut.
     world.set(port, Some(new.local_addr().unwrap()), 3).await;
     assert!(ended(&mut waiting).await);
     world.until("closed", |stats| stats.open == 0).await;

@@ -10,8 +10,8 @@ use quorate_installation::layout::Layout;
 use super::Finding;
 use super::privileges::nearest_existing;
 
-/// The confinement mechanisms that this host's nodes found at their last start. Before the first one, those that this process
-/// has.
+/// Checks the sandboxing mechanisms that this host's nodes found at their last start. If no node has run, probes those available to
+/// this process.
 pub(super) fn confinement(layout: &Layout) -> Finding {
     const CHECK: &str = "confinement";
     const REMEDY: &str = "Run Quorate as root, or allow user namespaces on Linux 6.12 or later. See docs/reference/confinement.md.";
@@ -19,7 +19,7 @@ pub(super) fn confinement(layout: &Layout) -> Finding {
         .regions()
         .into_iter()
         .flat_map(|region| layout.nodes(&region));
-    // Another check reports a data folder that cannot be read.
+    // Ignore unreadable files here: another check reports a data folder that cannot be read.
     let notes =
         nodes.filter_map(|node| std::fs::read(Layout::confinement_note(&layout.node(&node))).ok());
     let noted = notes.filter_map(|note| serde_json::from_slice::<Mechanisms>(&note).ok());

@@ -145,7 +145,7 @@ fn class_limits(layout: &Layout) -> Option<Finding> {
         .regions()
         .into_iter()
         .flat_map(|region| layout.nodes(&region));
-    // Another check reports a data folder that cannot be read.
+    // Ignore unreadable files here: another check reports a data folder that cannot be read.
     let notes = nodes
         .filter_map(|node| std::fs::read_to_string(Layout::limits_note(&layout.node(&node))).ok());
     let why = notes.max_by_key(String::len)?;

@@ -1,4 +1,5 @@
-//! The settings that send events or logs, and those among them that have no effect because the gateway lacks their receiver.
+//! The settings that send events or logs, and those that have no effect because the gateway has no webhook or forwarded service for
+//! them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -59,7 +60,7 @@ impl Deliveries {
 }
 
 impl RegionStatus {
-    /// For each resource that has any, the settings whose events or logs none of these receivers takes.
+    /// For each resource, the settings whose events or logs cannot be delivered to any of these webhooks and forwarded services.
     pub fn undelivered(&self, receivers: &Receivers) -> BTreeMap<String, BTreeSet<String>> {
         let resources = self.outlines.iter().map(|it| (&it.id, &it.deliveries));
         let subscriptions = self.subscriptions.iter().map(|(name, it)| (name, it));
@@ -72,8 +73,8 @@ impl RegionStatus {
         all
     }
 
-    /// Adds the [undelivered](Self::undelivered) settings to those without effect. Receivers are a gateway's own, so the catalog
-    /// does not know them.
+    /// Adds the [undelivered](Self::undelivered) settings to those without effect. The catalog cannot tell: webhooks and forwarded
+    /// services are part of a gateway's own configuration.
     pub fn mark_undelivered(&mut self, receivers: &Receivers) {
         for (name, settings) in self.undelivered(receivers) {
             self.without_effect

@@ -26,7 +26,7 @@ impl RegionStatus {
         self.lacks_of(&|_| true)
     }
 
-    /// The missing redundancy on the selected nodes. A member that is not placed yet has no node.
+    /// Describes the missing redundancy on the nodes that `counts` accepts. It gets none for a member that is not placed yet.
     pub fn lacks_of(&self, counts: &dyn Fn(Option<&NodeId>) -> bool) -> Vec<String> {
         let down = self
             .nodes

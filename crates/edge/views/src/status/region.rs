@@ -62,7 +62,7 @@ pub struct NodeStatus {
     pub zone: ZoneName,
     /// Where it listens.
     pub address: std::net::SocketAddr,
-    /// Whether its session with the catalog's leader lasts.
+    /// Whether the node's session (lease) with the catalog's leader is still valid.
     pub alive: bool,
     /// Whether it votes in the catalog.
     pub voter: bool,
@@ -141,7 +141,7 @@ pub async fn region_status(
     let sessions = remote.sessions().await?;
     let catalog = remote.catalog();
     let nodes = catalog.list::<NodeRecord>().await?;
-    // The call to the leader has just brought the catalog view up to date.
+    // Read the local catalog view, which the preceding query to the leader has brought up to date.
     let view = catalog.view();
     let instances = view.list::<Instance>()?;
     let clusters = view.list::<Cluster>()?;

@@ -103,7 +103,8 @@ pub struct SegmentStatus {
     pub scl: Option<Lsn>,
     /// The segment's size: its unshared pages, plus log that is not yet coalesced. None while it is unreachable.
     pub bytes: Option<u64>,
-    /// Whether it keeps pages beside its log. One segment of a group does on each node. None while it is away.
+    /// Whether the segment stores pages as well as log. On each node, only one segment of a protection group does. None while it is
+    /// unreachable.
     pub has_pages: Option<bool>,
     /// How many LSNs the segment is behind its group's durable point. None while it is unreachable.
     pub behind: Option<u64>,
@@ -312,10 +313,10 @@ fn group_status(
     }
 }
 
-/// The LSN that a segment of a group should have reached, by the SCLs that the group's segments report: what a write quorum
-/// has, and nothing above
-/// VDL. A group's last record may stand far below VDL, which other groups move on. With fewer segments than a write quorum
-/// it is what the best one has.
+/// The LSN that a protection group's segments should have reached: the highest that a write quorum of them reports, capped at the
+/// volume durable LSN (VDL).
+///
+/// It may be far below the VDL, which other groups advance. With fewer reports than a write quorum, the highest one counts.
 fn complete_of(mut reached: Vec<Lsn>, vdl: Option<Lsn>) -> Lsn {
     reached.sort_unstable_by_key(|scl| std::cmp::Reverse(*scl));
     let quorum = reached.get(WRITE_QUORUM - 1).or(reached.first());
@@ -407,7 +408,7 @@ mod tests {
         let reached = |scls: &[u64]| scls.iter().copied().map(Lsn).collect::<Vec<_>>();
         for (scls, vdl, complete) in [
             (&[100, 100, 100, 100, 40, 7][..], Some(100), 100),
-            // The last record of this group stands below VDL.
+            // This protection group's last record is below the volume durable LSN.
             (&[70, 70, 70, 70, 70, 70], Some(100), 70),
             // Records above the VDL need not be on any segment.
             (&[110, 110, 110, 110, 110, 100], Some(100), 100),

@@ -26,7 +26,7 @@ pub enum Format {
     Rest,
     /// Query, with the namespace of its answers.
     Query(&'static str),
-    /// Query, JSON or CBOR, as each client likes.
+    /// Query, JSON or CBOR, whichever the request uses.
     Any(&'static str),
 }
 

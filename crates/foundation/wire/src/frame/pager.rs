@@ -1,4 +1,4 @@
-//! Pages of a list. A token is the key of the last item shown, so it outlives that item's deletion.
+//! Pagination of lists. A token is the key of the last item returned, so it stays valid if that item is deleted.
 
 use super::{Member, Refusal};
 

@@ -48,7 +48,7 @@ pub enum Refusal {
     /// A conditional write lost a race with another writer, so the call is retried.
     #[error("{0}")]
     Contested(String),
-    /// Another service refused a step.
+    /// Another service returned an error to a call that was made for this request.
     #[error(transparent)]
     Service(#[from] Refused),
     /// A service-specific error, with its own status and code.

@@ -81,7 +81,7 @@ impl Scope {
     }
 }
 
-/// A signature as it was presented: nothing here is to be believed yet.
+/// A request's signature as the client sent it, not yet verified.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Presented {
     /// Key, day, region and service.

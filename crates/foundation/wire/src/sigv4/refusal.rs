@@ -156,14 +156,14 @@ pub(crate) fn presigned_expired() -> FrontDoorError {
     refusal(StatusCode::BAD_REQUEST, "RequestExpired", message)
 }
 
-/// An `x-amz-*` header that the signature does not cover: it could have been added on the way.
+/// The error for an `x-amz-*` header that the signature does not cover, and that could have been added in transit.
 pub(crate) fn header_not_signed(name: &str) -> FrontDoorError {
     let message =
         format!("There were headers present in the request which were not signed: {name}");
     refusal(StatusCode::FORBIDDEN, "AccessDenied", message)
 }
 
-/// `x-amz-content-sha256` names another body.
+/// The error for a body whose hash differs from `x-amz-content-sha256`.
 pub(crate) fn body_hash_mismatch() -> FrontDoorError {
     let message = String::from(
         "The provided 'x-amz-content-sha256' header does not match what was computed.",
@@ -175,7 +175,7 @@ pub(crate) fn body_hash_mismatch() -> FrontDoorError {
     )
 }
 
-/// A body that is not made of the chunks that its headers announce.
+/// The error for a chunked upload whose body does not match the chunks that its headers announce.
 pub(crate) fn bad_chunks(why: &str) -> FrontDoorError {
     refusal(
         StatusCode::BAD_REQUEST,
@@ -184,7 +184,7 @@ pub(crate) fn bad_chunks(why: &str) -> FrontDoorError {
     )
 }
 
-/// A body signed chunk by chunk, which only object storage takes.
+/// The error for a body that is signed chunk by chunk, which only S3 accepts.
 pub(crate) fn streaming_payload() -> FrontDoorError {
     let message = String::from(
         "Chunk-signed payloads (x-amz-content-sha256: STREAMING-...) are not supported; sign the \

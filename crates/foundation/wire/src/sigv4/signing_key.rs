@@ -35,8 +35,8 @@ pub(crate) fn hmac(key: &[u8], message: &[u8]) -> [u8; 32] {
     tag.as_ref().try_into().expect("SHA-256 has 32 bytes")
 }
 
-/// Derived signing keys by key id and scope, each with the secret that it came from: a key made again
-/// under the same id must not be answered from here.
+/// A cache of derived signing keys, by access key id and scope. Each is stored with its secret, so that an id that was reissued
+/// with a new secret misses the cache.
 #[derive(Default)]
 pub(crate) struct SigningKeys {
     kept: Mutex<HashMap<String, (Secret, [u8; 32])>>,

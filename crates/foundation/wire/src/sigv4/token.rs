@@ -1,7 +1,7 @@
-//! A token that stands for a password: a request to log in, presigned, without its scheme.
+//! IAM login tokens, which replace a database password. Each is a presigned URL without its scheme.
 //!
-//! `AUTHORITY/?Action=connect&DBUser=USER&X-Amz-…&X-Amz-Signature=…`. Some SDKs leave the slash out.
-//! Sources: the chapters on IAM authentication in the user guides of RDS and ElastiCache, and the SDKs.
+//! `AUTHORITY/?Action=connect&DBUser=USER&X-Amz-…&X-Amz-Signature=…`. Some SDKs leave the slash out. Sources: the chapters on IAM
+//! authentication in the user guides of RDS and ElastiCache, and the SDKs.
 
 use http::{HeaderMap, HeaderValue, Method};
 
@@ -89,7 +89,7 @@ pub fn check(
     secret_of: impl FnOnce(&str) -> Option<Secret>,
 ) -> Result<(), Refusal> {
     let (authority, query) = token.split_once('?').ok_or(Refusal::NoToken)?;
-    // Clients sign the host in small letters, whatever they were given.
+    // Lower-case the host: clients sign it that way, however it was spelled.
     let authority = authority.trim_end_matches('/').to_ascii_lowercase();
     let form = Form::parse(query.as_bytes()).map_err(|_| Refusal::NoToken)?;
     let root = form.root();

@@ -173,7 +173,7 @@ pub fn sign(
     ))
 }
 
-/// The text that a signature for S3 has in place of the body's hash.
+/// For an S3 request, the `x-amz-content-sha256` value that its signature covers instead of the body's hash.
 fn claimed_hash(request: &SignedRequest<'_>, scope: &Scope) -> Option<String> {
     scope.is_object_storage().then(|| {
         let claimed = request
@@ -223,8 +223,8 @@ fn check_unsigned_headers(
     unsigned.map_or(Ok(()), |name| Err(refusal::header_not_signed(name)))
 }
 
-/// The hash of the body that came. The client's claim in `x-amz-content-sha256` must agree when it is a hash. `UNSIGNED-PAYLOAD`
-/// is a rule of object storage: here the body that came is what must have been signed, so such a signature does not match.
+/// The hash of the received body. If the client's `x-amz-content-sha256` is a hash, it must match. `UNSIGNED-PAYLOAD` is only for
+/// S3: other services require a signed body, so such a signature fails.
 fn check_body_hash(request: &SignedRequest<'_>) -> Result<String, FrontDoorError> {
     let computed = hex::encode(digest(&SHA256, request.body));
     let Some(claimed) = request.headers.get(CONTENT_SHA256) else {

@@ -25,7 +25,7 @@ pub(crate) async fn connect(args: ConnectArgs) -> anyhow::Result<()> {
         .password(&api)
         .await
         .context("cannot read the managed password")?;
-    // The client inherits this file, and nothing is left to remove.
+    // Pass the CA certificate in a memory file, which the client inherits, so that nothing needs cleaning up.
     let mut authority = File::from(memfd_create("ca.pem", MFdFlags::empty())?);
     authority.write_all(
         Identity::load(&layout.own_identity(&api.region)?)?

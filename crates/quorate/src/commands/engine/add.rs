@@ -62,7 +62,7 @@ fn login(user: String) -> anyhow::Result<(String, String)> {
     Ok((user, password))
 }
 
-/// One run of the command.
+/// The context of one `quorate engine add` command.
 struct Adding<'a> {
     layout: &'a Layout,
     engines: &'a HostEngines,

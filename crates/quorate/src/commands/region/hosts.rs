@@ -34,7 +34,7 @@ pub(super) async fn add(options: &OfficeOptions, node: &str, out: &Path) -> anyh
         info.id
     );
     match office.map.node(&info.id) {
-        // An earlier try was cut short, or its token was never used.
+        // The node is already listed: an earlier attempt was interrupted, or its join token was never used.
         Some(known) => ensure!(
             known.address == info.address,
             "{} already exists, at {}: `quorate region replace` moves it",

@@ -1,4 +1,4 @@
-//! A folder from which a region's hosts are changed: the one that it was made in, or any host's.
+//! The data folder from which a region's hosts are administered: the one in which the region was created, or any host's.
 
 use std::path::Path;
 
@@ -101,7 +101,7 @@ impl Office {
         }
     }
 
-    /// Gives a node to a new host, and writes its token.
+    /// Assigns a node to a new host: records its address, revokes its earlier join tokens, and writes a new one.
     pub(super) async fn place(&self, node: &NodeInfo, out: &Path) -> anyhow::Result<()> {
         let ca = self.ca().await?;
         let region = self.reach()?;
@@ -174,8 +174,8 @@ impl Office {
         if host_config(&self.layout).is_none() || !self.layout.ca(name).exists() {
             return GatewayRegion::follow(&self.layout, name);
         }
-        // Use a separate identity: this folder may be the backup of the first host, whose gateway is refused when that host is
-        // replaced.
+        // Use a separate identity: this folder may be a backup of the first host's, whose gateway token is revoked when that host
+        // is replaced.
         let own = Identity::for_gateway(&load_ca(&self.layout, name)?, &self.map, "office")?;
         GatewayRegion::follow_as(own, &self.layout.region(name))
     }

@@ -106,8 +106,8 @@ impl Assignment {
         self.stored.record.is_writer(&self.name)
     }
 
-    /// The list that engines give to clients that ask for the cluster's members: the writer first, then the readers, each with
-    /// its resource id's suffix. Empty while there is no writer.
+    /// The cluster topology that engines report to clients: the writer first, then the running readers, each with its name and its
+    /// resource id's suffix. Empty while there is no writer.
     pub(super) fn members_told(&self) -> String {
         let cluster = self.cluster();
         let Some(writer) = &cluster.writer else {

@@ -43,7 +43,8 @@ impl Checkpoints {
 
 impl Member {
     pub(super) fn keep_checkpoints(&mut self, assignment: &Assignment, server: &Server) {
-        // At its end a checkpoint would hold up all writes until the volume has the rest of a promoted reader's pages.
+        // Wait until a promoted reader's local pages have all reached the volume. Before that, the end of a checkpoint would block
+        // all writes.
         let is_drained = self.overlay_bytes() == 0;
         // InnoDB moves its checkpoint by itself.
         let (Some(engine), Some(writer)) = (&mut self.engine, &server.sharing) else {
@@ -63,7 +64,8 @@ impl Member {
         }
     }
 
-    /// Whether a reader that is about to start should wait. The writer checkpoints because that reader does not run.
+    /// Whether a reader should delay its start until the writer has checkpointed, so that it has less log to replay. The writer
+    /// checkpoints because that reader is not running.
     pub(super) async fn awaits_checkpoint(&mut self, assignment: &Assignment) -> bool {
         let since = self
             .awaits_checkpoint_since

@@ -1,4 +1,5 @@
-//! Crashes that users order by SQL and that the engine cannot bring about itself: of its mount, or of both at once.
+//! Crash injection that users request by SQL, for the crashes that the engine cannot cause itself: of its mount process, or of
+//! both.
 
 use std::path::Path;
 use std::time::Duration;

@@ -28,13 +28,13 @@ pub struct AuroraConfig {
     pub transfers: PathBuf,
     /// How long a file of log may grow before it goes to the archive.
     pub backup_every: Duration,
-    /// Bytes of pages that one trial restore compares at most.
+    /// The most bytes of pages that one trial restore compares.
     pub trial_bytes_max: u64,
-    /// The file of the node's identity, for mount processes.
+    /// The file with the node's credentials, which mount processes use to reach segments.
     pub identity: PathBuf,
     /// Bytes of pages that a mount keeps in memory.
     pub cache_bytes: usize,
-    /// The size of a reader's locally written pages (its overlay) at which it restarts on a newer view of the volume.
+    /// The size of a reader's locally written pages (its overlay) at which the reader restarts on a newer view of the volume.
     pub overlay_bytes_max: u64,
     /// How long idle sessions may stay on a reader's replaced engine.
     pub drain_time: Duration,
@@ -43,7 +43,7 @@ pub struct AuroraConfig {
 /// The agent's shared dependencies.
 pub struct AuroraHost {
     pub(super) config: AuroraConfig,
-    /// Engines, account, certificates, catalog and lease are those of the agent for DB instances.
+    /// The DB instance agent's dependencies, which Aurora shares: engines, OS account, certificates, catalog and lease.
     pub(super) base: Arc<AgentHost>,
     pub(super) segments: Arc<SegmentHost>,
     pub(super) caller: Arc<Caller>,

@@ -67,7 +67,8 @@ pub(super) struct Member {
     pub(super) bootstrapped: bool,
     /// Whether a reader has all writes acknowledged before it was mounted, from its view or the writer's log.
     pub(super) is_current: bool,
-    /// Whether its view was opened without a writer, and so may include records that the next writer truncates.
+    /// Whether the reader's view of the volume was opened without a writer, and so may include records that the next writer
+    /// truncates.
     pub(super) is_alone: bool,
     /// The time of the writer's last nondeterministic statement (`unrepeatable_at`), as of when this reader opened its view.
     pub(super) view_follows: Option<UnixMillis>,
@@ -106,7 +107,7 @@ impl Member {
     pub(super) fn new(host: Arc<AuroraHost>, resource_id: &str) -> Result<Member, EngineError> {
         let folder = host.config.folder.join(resource_id);
         let paths = MemberPaths::new(&folder, &host.base.account)?;
-        // An epoch that an earlier run of this node opened is not opened again: its mount ended with it.
+        // An epoch that this node opened before it restarted is never opened again: the mount ended with the node.
         let gave_up = opened::read(paths.root())?;
         let base = &host.base;
         Ok(Member {

@@ -82,7 +82,7 @@ impl Member {
         {
             return self.begin_to_serve(assignment).await;
         }
-        // The former writer served with these accounts and functions, so clients need not wait for them.
+        // Open the endpoints before updating accounts and functions: the former writer served with them, so clients need not wait.
         self.open_endpoints(assignment, &server).await?;
         keep_up(assignment, &server).await;
         Ok(())

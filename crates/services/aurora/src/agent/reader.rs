@@ -204,8 +204,8 @@ impl Member {
         self.overlay_bytes() > self.host.config.overlay_bytes_max && !self.has_moved_lately()
     }
 
-    /// Whether the reader postpones its restart for its sessions, which have priority while the disk has space. Its overlay of
-    /// locally written pages never outgrows the reader's files.
+    /// Whether the reader postpones its restart because it has client sessions and the disk has space. That is bounded: its locally
+    /// written pages (overlay) never exceed the size of its files.
     async fn stays_for_clients(&self, server: &Server) -> Result<bool, StepError> {
         Ok(self.has_disk_space() && server.cluster.has_clients().await?)
     }

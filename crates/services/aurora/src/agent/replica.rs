@@ -32,7 +32,8 @@ impl Member {
     pub(super) fn restarts_for_role(&self, assignment: &Assignment) -> bool {
         let cluster = assignment.cluster();
         if cluster.followed().is_some() {
-            // Readers share files only with a writer that has ended its recovery.
+            // A former primary must restart to replicate from another cluster: readers can share files only with a writer that is
+            // not in recovery.
             let is_of_primary = self.follows_volume()
                 || self.engine.as_ref().is_some_and(|engine| engine.is_demoted);
             return is_of_primary && cluster.demotion().is_none();

@@ -1,4 +1,4 @@
-//! The agent's loops: one driver for each member that is placed here, or that left something here; and the segments.
+//! The agent's loops: one for the segments, and a driver for each member that is placed on this node or has files left on it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -37,7 +37,7 @@ pub(super) struct Meter {
     /// The capacity that the engine's buffer cache was sized for.
     cache: Option<Capacity>,
     resizing: JoinSet<Result<(), EngineError>>,
-    /// The last counts of sessions. A higher one shows connections that are too short to be seen.
+    /// The last cumulative session counts. An increase reveals connections that were too short for a poll to see.
     sessions: [Option<f64>; 3],
     idle_since: Option<Instant>,
     draining_since: Option<Instant>,
@@ -192,7 +192,7 @@ impl Member {
                     .await?;
                 return self.resume(assignment).await;
             }
-            // Any change since this snapshot may have been a resume, with a client behind it.
+            // Pause only if the cluster's record is unchanged: any change may have been a resume for a waiting client.
             let unchanged = |cluster: &_, at: &records::At<'_>| {
                 records::member_falls_asleep(cluster, at)
                     .filter(|_| cluster == assignment.cluster())

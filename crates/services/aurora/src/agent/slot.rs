@@ -49,7 +49,7 @@ impl Member {
         slot.folder(self.paths.root()).join("overlay")
     }
 
-    /// Removes what an ended mount and its engine have left, also in an earlier run of this node.
+    /// Removes the leftovers of an ended mount and its engine, including those from before this node restarted.
     pub(super) fn clear_slot(&self, slot: Slot) {
         let folder = slot.folder(self.paths.root());
         if !folder.exists() {

@@ -293,7 +293,8 @@ impl Member {
         };
         if let Err(e) = ready {
             engine.server.process().kill().await;
-            // An engine cannot start without its files, whatever its parameters are. The next step starts it again.
+            // Blame the parameters only if the volume was available: without its files an engine fails whatever they are. The next
+            // step retries.
             let has_files = self
                 .mount_state()
                 .is_some_and(|state| state.ended.is_none());

@@ -60,7 +60,8 @@ mod tests {
     use quorate_volume::protocol::{MembershipEpoch, VolumeEpoch};
     use quorate_volume::{CopyStatus, GroupStatus};
 
-    /// A volume whose second group has these SCLs, the fourth highest of them complete.
+    /// A test volume status whose second protection group has these segment complete LSNs (SCLs). The group is complete up to the
+    /// fourth highest.
     fn status(vdl: u64, last: u64, scls: [u64; 6]) -> VolumeStatus {
         let group = |index: u32, scls: [u64; 6]| {
             let mut sorted = scls;

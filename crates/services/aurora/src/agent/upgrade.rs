@@ -252,7 +252,8 @@ impl Member {
     }
 }
 
-/// The record, if this member still writes at its epoch: a node that was paused must not interfere with its successor.
+/// A copy of the cluster's record, if this member is still its writer at this epoch. A node that was paused must not interfere with
+/// its successor.
 fn written_by(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     let writes = cluster.is_writer(at.member) && cluster.epoch == at.epoch;
     writes.then(|| cluster.clone())

@@ -187,8 +187,8 @@ fn makes_some(volume: &Volume, id: &VolumeId, node: &NodeId) -> bool {
     placed.any(|segment| !is_made(&segment))
 }
 
-/// How a copy of a volume is to be created. A copy that was to be forked may start empty once the volume is `restored`: a write
-/// quorum of its group has been forked by then.
+/// How a segment is to be created. One that was to be forked from a clone's source may start empty once the volume is `restored`: a
+/// write quorum of its group has been forked by then.
 fn birth(volume: &Volume, index: GroupIndex, copy: u32, restored: bool) -> Birth {
     let at = index.0 as usize;
     let is_made = |group: &Group| group.made.contains(&copy);

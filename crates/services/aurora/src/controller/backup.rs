@@ -22,8 +22,8 @@ use crate::decide::transfer::{ReadingWay, decide_reading};
 use crate::decide::trial::is_trusted;
 
 const DAY_MS: u64 = 86_400_000;
-/// How long the first base snapshot waits for an instance. A clone usually gets an instance at once, whose writer would cut off a
-/// snapshot that is taken without one.
+/// How long a cluster's first automated snapshot waits for a DB instance. A clone usually gets one at once, and its writer would
+/// abort a snapshot that began without a writer.
 const INSTANCE_WAIT_MS: u64 = 20_000;
 
 /// The first change that is due to a cluster's automated backups, if any is.

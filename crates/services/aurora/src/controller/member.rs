@@ -98,7 +98,7 @@ pub(super) fn place(member: &mut ClusterMember, node: NodeId, now: UnixMillis) {
     member.node = Some(node);
     member.address = None;
     member.following = None;
-    // The clock's seconds give a number that no earlier incarnation on this node has.
+    // Use the time in seconds as the incarnation number, so that no earlier incarnation on this node has the same.
     member.incarnation = u32::try_from(now.0 / 1_000).unwrap_or(u32::MAX);
     member.state = MemberState::Placed;
     member.since = now;

@@ -1,4 +1,4 @@
-//! Has snapshots taken: names the node for each attempt, and ends those that cannot be taken.
+//! Plans cluster snapshots: assigns each attempt to a node, and fails the snapshots that cannot be taken.
 
 use std::collections::BTreeSet;
 
@@ -136,7 +136,7 @@ fn plan_failure(
     }
 }
 
-/// The end of `backing-up`: when no snapshot is being taken any more.
+/// Returns a cluster from `backing-up` to `available` once no requested snapshot is in progress.
 pub(super) fn plan_backed_up(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let cluster = &stored.record;
     let is_over =

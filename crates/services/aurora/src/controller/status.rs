@@ -56,7 +56,7 @@ fn plan_next_status(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     Some(change(world, stored, &record, &told, &what))
 }
 
-/// Whether the cluster's volume can be opened: nodes with enough of its segments were heard of.
+/// Whether the cluster's volume can be opened for writing: enough of its segments are on nodes that have reported in.
 pub(super) fn is_writable(world: &World, cluster: &Cluster) -> bool {
     let volume = world.volumes.get(&cluster.resource_id);
     volume.is_none_or(|volume| unwritable_group(&volume.record, &world.roster.heard()).is_none())

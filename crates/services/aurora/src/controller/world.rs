@@ -26,7 +26,8 @@ pub(crate) struct World {
     pub(crate) volumes: Arc<Mirror<Volume>>,
     /// The newest format of volumes that every node reads.
     pub(crate) volume_format: u32,
-    /// Cached per snapshot, as the count covers all volumes and each volume needs it.
+    /// The nodes with their segment counts. It is computed once for each catalog snapshot, because it covers all volumes and each
+    /// volume needs it.
     pub(super) segment_nodes: OnceLock<Vec<SegmentNode>>,
 }
 

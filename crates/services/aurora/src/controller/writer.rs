@@ -125,7 +125,7 @@ fn started(from: &NodeId, to: &NodeId) -> &'static str {
     }
 }
 
-/// The cluster with this writer at the next epoch. No engine writes at it yet; readers that are not concerned go on.
+/// The cluster's record with this writer at the next epoch. No engine serves at that epoch yet; unaffected readers keep running.
 fn next_epoch(world: &World, cluster: &Cluster, writer: &str, reason: &str) -> Cluster {
     let mut record = cluster.clone();
     record.epoch = cluster.epoch.next();

@@ -4,7 +4,8 @@
 
 use quorate_rds::clusters::model::Cluster;
 
-/// Less log than this is replayed almost instantly. Without full pages, it may change a few thousand pages.
+/// Below this much WAL no checkpoint is needed, since it replays almost instantly. Without full-page writes, it may still change a
+/// few thousand pages.
 const REPLAY_BYTES_MIN: u64 = 1 << 20;
 /// A writer that logs less than this between two polls has time for a checkpoint.
 const IDLE_BYTES_MAX: u64 = 32 << 10;

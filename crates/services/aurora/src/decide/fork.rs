@@ -21,8 +21,8 @@ pub struct ForkOf<'a> {
     pub complete: &'a BTreeMap<GroupIndex, Complete>,
 }
 
-/// The volume with segments that are to be forked, in place of those that it had. They have numbers of their own, so that
-/// nothing of an earlier attempt is mistaken for them. None when the source has no group.
+/// The clone's volume record, with segments to be forked from the source's instead of its present ones. They get new copy numbers,
+/// so that no earlier attempt's segment is mistaken for one. None if the source has no protection group.
 #[must_use]
 pub fn fork(volume: &Volume, of: ForkOf<'_>) -> Option<Volume> {
     let mut after = volume.clone();
@@ -154,7 +154,7 @@ mod tests {
             "of the copy that took another one's place"
         );
         assert_eq!(origin.groups[1].copies[&0], 0);
-        // Segments of an earlier attempt do not count, and three are no quorum.
+        // A group is not forked yet: an earlier attempt's segments do not count, and three new ones are no write quorum.
         assert!(!first.is_forked(0));
         let mut made = first.clone();
         made.groups[0].made.extend([6, 7, 8]);

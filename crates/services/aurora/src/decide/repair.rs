@@ -72,7 +72,7 @@ pub fn decide_repair(group: &Group, facts: &RepairFacts<'_>) -> RepairDecision {
         let zone = away.node.zone();
         let others = facts.nodes.iter();
         let others = others.filter(|node| node.alive && node.node.zone() == zone);
-        // A node that has the zone's other segment is better than none: a zone may have a single node left.
+        // Prefer a node that holds no segment of this group, but accept one that does: a zone may have a single node left.
         let holds = |node: &SegmentNode| present.iter().any(|place| place.node == node.node);
         if let Some(node) = others.min_by_key(|node| (holds(node), node.segments, &node.node)) {
             return RepairDecision::Replace {

@@ -56,7 +56,7 @@ fn by_preference(mut zone: Vec<&SegmentNode>) -> Vec<&SegmentNode> {
     zone
 }
 
-/// The two nodes of a zone; one of them twice when it is the only one that can be counted on.
+/// The nodes for a zone's two segments. It is the same node twice if the zone has no other, or if only the first is alive.
 fn pair<'n>(zone: &[&'n SegmentNode]) -> [&'n SegmentNode; 2] {
     let first = zone[0];
     let second = zone.get(1).filter(|node| node.alive == first.alive);

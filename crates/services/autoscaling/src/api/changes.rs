@@ -1,4 +1,4 @@
-//! The operations that change targets, policies, schedules and tags.
+//! The operations that change scalable targets, scaling policies, scheduled actions and tags.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The operations that list.
+//! The `Describe` operations of Application Auto Scaling.
 
 use std::collections::BTreeMap;
 

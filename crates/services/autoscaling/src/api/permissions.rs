@@ -89,7 +89,7 @@ impl Request<'_> {
             self.arn(of.namespace(), &resource),
         )
         .looked_up(Lookup::Resource);
-        // Condition keys for classes and counts are unknown here, because the scaler chooses those values later.
+        // Condition keys for instance classes and counts are unknown here, because auto scaling chooses those values later.
         if of.kind.is_throughput() {
             need
         } else {

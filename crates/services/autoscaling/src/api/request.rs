@@ -1,4 +1,4 @@
-//! One call, its request parameters, and the target that it names.
+//! One Application Auto Scaling request: its parameters, and the scalable target that it names.
 
 use quorate_wire::frame::{Member, Refusal, TagChange, require};
 use serde_json::{Value, json};

@@ -163,7 +163,8 @@ impl Session for Postgres {
                 ))
             })?)?;
         }
-        // The driver gives a count of rows, but not the command that it belongs to.
+        // Report updated rows only for a statement without a result set, or with RETURNING: the driver's count does not say which
+        // command it is for.
         if records.columns.is_empty() || statement.is_returning {
             records.updated = rows.rows_affected().unwrap_or(0);
         }

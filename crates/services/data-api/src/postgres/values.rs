@@ -162,7 +162,7 @@ fn text(of: &str, mut raw: &[u8]) -> Coded<String> {
                 .map(|mut part| part.get_f32().to_string());
             format!("[{}]", crate::records::joined(parts))
         }
-        // A byte with the format's version comes first.
+        // Skip the first byte of a binary `jsonb`, which is the format's version.
         "jsonb" => text("json", raw.get(1..).unwrap_or_default())?,
         "char" if raw == [0] => String::new(),
         _ => str::from_utf8(raw)?.to_owned(),

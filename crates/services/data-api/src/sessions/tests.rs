@@ -11,7 +11,7 @@ use crate::request::Parameter;
 /// The statements and steps that a session got.
 pub(crate) type Transcript = Arc<Mutex<Vec<String>>>;
 
-/// The statements `fail`, `deadlock` and `hang` give those errors.
+/// A mock session, on which the statements `fail`, `deadlock` and `hang` cause those errors.
 struct Scripted(Transcript);
 
 #[async_trait]

@@ -25,7 +25,7 @@ use crate::model::{Cache, Order, Shard, SlotRange, Status};
 const PROMOTION_MAX: Duration = Duration::from_secs(6);
 /// How long the record requests a lossless failover before it is abandoned.
 const COORDINATED_MAX_MS: u64 = 20_000;
-/// How long a vote may take to begin: engines poll every 100 ms.
+/// How long a cluster's failover election may take to begin: engines check for one every 100 ms.
 const VOTE_MAX: Duration = Duration::from_secs(1);
 const VOTE_POLL_EVERY: Duration = Duration::from_millis(20);
 /// The most attempts at a user's failover. An engine aborts one if its primary is slow to pause writes.
@@ -44,9 +44,9 @@ pub(crate) struct ClusterNotes {
     formed: bool,
     /// The address of this replica's primary, while that is unresponsive.
     pub(crate) silent_primary: Option<SocketAddr>,
-    /// Whether its engine was last told that it may ask for votes.
+    /// Whether the replica's engine was last allowed to start a failover election.
     pub(crate) may_ask_for_votes: Option<bool>,
-    /// The engine that slots were last moved to.
+    /// The destination of the last slot migration, with the connection to it.
     pub(crate) target: Option<Target>,
 }
 
@@ -233,8 +233,8 @@ impl Member {
         self.host.change(cache, None, change).await
     }
 
-    /// Whether the newest record still names this member: a host that was cut off gets the cluster's gossip before the catalog's
-    /// update.
+    /// Whether the newest catalog record still designates this replica to take its shard over. A host that was cut off gets the
+    /// cluster's gossip before the catalog's update.
     async fn is_named(&self, cache: &Stored<Cache>) -> Result<bool, CatalogError> {
         let newest = self.host.catalog.read::<Cache>(&cache.id).await?;
         let shards = newest.as_ref().map(|read| &read.record.topology.shards);

@@ -67,7 +67,8 @@ impl Vigil {
 }
 
 impl Member {
-    /// Waits briefly until a dead primary's successor leads. Until then it refuses replicas, and they try again only a second later.
+    /// Waits briefly until the successor of a dead primary has become primary. Until then it refuses replicas, which retry only a
+    /// second later.
     pub(crate) async fn await_successor(
         &self,
         cache: &Cache,

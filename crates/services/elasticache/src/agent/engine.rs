@@ -40,9 +40,9 @@ pub(crate) struct Engine {
     pub(crate) server: Server,
     /// Where clients reach it.
     pub(crate) listen: SocketAddr,
-    /// The proxy (front) that listens on the client address in the engine's place, if any.
+    /// The proxy (front) that listens on the client address instead of the engine, if any.
     pub(crate) front: Option<OpenFront>,
-    /// Whether it connects to other members with TLS.
+    /// Whether the engine connects to other members with TLS.
     pub(crate) tls: RedisTls,
     /// The durability that it was started with.
     pub(crate) durable: Option<Durability>,

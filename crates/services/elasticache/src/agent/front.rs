@@ -78,7 +78,8 @@ impl Member {
         };
         let terms = self.terms(cache)?;
         let tls = inner_tls(&cache.record);
-        // Durability is not checked here: enabling it restarts the engine, which then gets its front proxy.
+        // Durability also needs the proxy before the engine, but is not checked here: enabling it restarts the engine, which then
+        // gets the proxy.
         let is_wanted = engine.front.is_some()
             || engine.tls != tls
             || terms.transit == Transit::Preferred

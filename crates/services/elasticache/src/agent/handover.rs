@@ -58,8 +58,8 @@ impl Member {
         Ok(nodes.all(|s| coordinated.released.iter().any(|n| n.as_str() == s.id)))
     }
 
-    /// Makes the engine hand over to `to`. That is complete once it replicates from `to` with the link up; before, `to` may not
-    /// lead yet. An error says why the engine is still primary.
+    /// Makes the primary fail over to the replica `to`. That is complete once it replicates from `to` with the link up; before
+    /// that, `to` may not be primary yet. An error says why the engine is still primary.
     async fn turn(&self, to: SocketAddr) -> Result<(), String> {
         let Some(redis) = self.engine.as_ref().and_then(Engine::redis) else {
             return Err(String::from("the primary has no engine"));

@@ -40,8 +40,8 @@ impl Member {
             .write(&self.root)?)
     }
 
-    /// Keeps the engine down while its node is withdrawn as unhealthy, if its shard can do without it. True if the member takes
-    /// no other step.
+    /// Keeps the engine down while its node has withdrawn as unhealthy, if its shard can fail over. True if the caller must take no
+    /// other step for this member.
     ///
     /// Sentinels and clusters detect failures by pings, which an unhealthy host still answers.
     pub(super) async fn stays_down(&mut self, cache: &Cache, shard: &Shard) -> bool {

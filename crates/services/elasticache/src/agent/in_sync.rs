@@ -41,7 +41,7 @@ pub(crate) struct SyncNotes {
 }
 
 impl SyncNotes {
-    /// Resets the sync state, because a newly started front proxy has none of it.
+    /// Resets the synchronous replication state, because a newly started proxy (front) has none of it.
     pub(crate) fn forget_duty(&mut self) {
         *self = SyncNotes::default();
     }
@@ -65,7 +65,8 @@ impl Engine {
         });
     }
 
-    /// With `async`, has the engine refuse writes once a replica that may be promoted has been silent for `min-replicas-max-lag`.
+    /// With asynchronous durability, makes the primary refuse writes once an in-sync replica has been silent for
+    /// `min-replicas-max-lag`.
     pub(crate) fn bound_loss(&self, directives: &mut [Directive]) {
         let recorded = self.sync.recorded.as_ref();
         let in_sync = recorded.filter(|_| self.durable == Some(Durability::Async));
@@ -149,8 +150,8 @@ impl Member {
         if is_checked && recorded.as_ref() == Some(&fit) {
             return Ok(());
         }
-        // First remove replicas from the in-sync record. That write also fences any pending write of an earlier run of this
-        // agent.
+        // First remove replicas from the in-sync record. That write also fences any write still in flight from before this agent
+        // restarted.
         let kept = &fit & recorded.as_ref().unwrap_or(&shard.in_sync.replicas);
         if recorded.as_ref() != Some(&kept) && !self.record_in_sync(cache, shard, &kept).await? {
             return Ok(());

@@ -73,7 +73,7 @@ impl FrontLogins {
             };
             let token = String::from_utf8_lossy(password);
             let checked = check(&token, &expected, &|account| {
-                // The name of a user that logs in by IAM is its id.
+                // An IAM user's name equals its user id, so the ARN can be built from the name.
                 let cache = &id[0];
                 let user = &user.to_ascii_lowercase();
                 let arn = |kind, id| format!("arn:aws:elasticache:{region}:{account}:{kind}:{id}");

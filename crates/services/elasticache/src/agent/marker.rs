@@ -51,7 +51,7 @@ impl Marker {
         }
     }
 
-    /// The marker with an engine's shutdown state. A running engine's data does not count as complete yet.
+    /// This `member.json` content, updated with whether the engine's data is complete, and the newest epoch whose writes it has.
     pub(crate) fn with_end(self, is_whole: bool, has_epoch: u64) -> Marker {
         Marker {
             is_whole,
@@ -73,7 +73,7 @@ impl Marker {
         }
     }
 
-    /// Writes the marker by a temporary file, fsync and rename.
+    /// Writes `member.json` atomically, by a temporary file, fsync and rename.
     pub(crate) fn write(&self, root: &Path) -> Result<(), EngineError> {
         let path = root.join("member.json");
         let temporary = root.join("member.json.tmp");

@@ -56,11 +56,11 @@ pub(crate) struct Member {
     pub(crate) lost_since: Option<Instant>,
     /// In cluster mode: whether the engine sees slots that no node serves.
     pub(crate) uncovered: bool,
-    /// Since when the engine's role is not the record's.
+    /// Since when the engine's replication role has differed from the one in the catalog record.
     contradicts_since: Option<Instant>,
     /// Since when its engine is due to restart.
     due_since: Option<Instant>,
-    /// Since when a replica has followed its engine.
+    /// Since when at least one replica has been replicating from this member's engine.
     followed_since: Option<Instant>,
     pub(crate) told: Option<MemberReport>,
     pub(crate) cluster: ClusterNotes,

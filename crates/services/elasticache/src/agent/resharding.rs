@@ -154,7 +154,7 @@ impl Member {
             };
             from = Some(there.id);
         }
-        // An engine can claim slots only by importing them from some other node.
+        // An engine can claim slots only by importing them, so another node is needed as the nominal source.
         let Some(from) = from else {
             return Ok(());
         };

@@ -23,7 +23,8 @@ pub(crate) struct Settling {
 }
 
 impl Member {
-    /// The front proxy's settings, if the cache is serverless. `told` is the configuration of its main endpoint.
+    /// The settings of the proxy (front) before a serverless cache's engine; none for other caches. `told` is the main endpoint's
+    /// configuration.
     pub(crate) fn serverless_terms(
         &self,
         cache: &Cache,

@@ -33,7 +33,7 @@ const FIT_MAX: Duration = Duration::from_secs(60);
 const IDLE_MAX: Duration = Duration::from_secs(10);
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
-/// Why an attempt failed.
+/// Why an attempt to take a shard's snapshot failed.
 #[derive(Debug, thiserror::Error)]
 enum TakeError {
     #[error(transparent)]
@@ -221,7 +221,7 @@ struct Server {
     client: RedisClient,
     /// The socket of a Memcached, whose items are read one by one.
     memcached: Option<PathBuf>,
-    /// Whether it is the primary, by the record.
+    /// Whether the catalog record names this server as the primary.
     leads: bool,
     rdb: PathBuf,
     /// The hard link to its saved file.
@@ -232,7 +232,7 @@ impl Server {
     async fn take(&self, archive: &Archive, object: &ObjectName) -> Result<ObjectInfo, TakeError> {
         match archive.head(object).await {
             Err(ArchiveError::NotFound { .. }) => {}
-            // An earlier run of this agent already stored the object: its name is unique to this member's attempt.
+            // This agent already stored the object before it restarted: the name is unique to this member's attempt.
             stored => return Ok(stored?),
         }
         tokio::time::timeout(SAVE_MAX, self.save())

@@ -97,7 +97,7 @@ impl Member {
         }
         match started {
             Err(StepError::Engine(EngineError::PortInUse { .. })) => {
-                // Somebody else has the port: the next start gets another.
+                // Another process has the port, so choose a new one for the next start.
                 let port = self.host.free_port(cluster_mode)?;
                 let marker =
                     Marker::new(record.incarnation, port).on_disk(self.host.disk_timeline());

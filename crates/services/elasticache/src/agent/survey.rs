@@ -12,7 +12,7 @@ use crate::decide::witness::{CopyState, may_promote, witnesses};
 use crate::model::{Cache, Shard};
 
 pub(super) struct Survey {
-    /// See [`may_promote`].
+    /// Whether a replica may be promoted now, without waiting for a silent member that may have more data. See [`may_promote`].
     pub(super) allows_election: bool,
     pub(super) furthest_offset: u64,
 }

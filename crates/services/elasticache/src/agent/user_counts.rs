@@ -53,7 +53,7 @@ fn field<'a>(line: &'a str, separator: char, prefix: &str) -> Option<&'a str> {
         .find_map(|field| field.strip_prefix(prefix))
 }
 
-/// Quorate's own connections to one run of an engine, as far as polls have seen them.
+/// Counts Quorate's own connections to an engine since it started, as far as polls have seen them.
 #[derive(Clone, Copy, Default)]
 pub(super) struct OwnConnections {
     pub(super) total: u64,

@@ -100,7 +100,7 @@ impl Engines {
             .collect()
     }
 
-    /// The version that a request means by naming only a parameter group of this family.
+    /// The engine version to use for a request that names only a parameter group of this family.
     pub(crate) fn of_family(&self, engine: Engine, family: &str) -> Option<&str> {
         let first = (engine == Engine::Valkey).then_some(FIRST_VALKEY);
         let mut versions = self.versions(engine).chain(first);

@@ -221,7 +221,7 @@ fn with_keys(context: &Context<'_>, mut need: Need) -> Result<Need> {
                 .flatten(),
         );
     }
-    // A Deny on `false` must also hold for a request that leaves the switch out.
+    // An omitted boolean counts as `false` at creation, so that a policy that denies `false` also applies then.
     let unset = matches!(
         Op::parse(action),
         Some(Op::CreateReplicationGroup | Op::CreateCacheCluster)

@@ -126,7 +126,7 @@ fn plan_removal_of_shards(world: &World, stored: &Stored<Cache>) -> Option<Plan>
     Some(change(world, stored, &record, &[], "shards are gone"))
 }
 
-/// The shards that are to go.
+/// The shards that the cache's oldest queued operation removes.
 fn going(cache: &Cache) -> Vec<ShardNumber> {
     match cache.orders.first() {
         Some(Order::RemoveShards(shards)) => shards.clone(),

@@ -70,7 +70,7 @@ pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
     Some(change(world, stored, &record, &[], &what))
 }
 
-/// Applies pending changes when they are due.
+/// Applies a cache's pending changes, at once or in its maintenance window.
 pub(crate) fn plan_modification(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
     if cache.pending.is_empty() {
@@ -147,7 +147,7 @@ fn apply(record: &mut Cache, pending: PendingChanges, world: &World) {
     }
 }
 
-/// Orders that restart all members, one after another: replicas first, and the primary once another one leads.
+/// Queues a rolling restart of all members: replicas first, and the primary after a switchover.
 fn restart_all(record: &mut Cache) {
     for (number, shard) in &record.topology.shards {
         let replicas: Vec<MemberNumber> = shard.replicas().map(|(number, _)| number).collect();

@@ -72,7 +72,7 @@ pub(crate) fn change(
     }
 }
 
-/// The zones of the shard's members, but for this one.
+/// The zones of the shard's members, except for the member `but`.
 pub(crate) fn zones_beside(shard: &Shard, but: MemberNumber) -> Vec<ZoneName> {
     let others = shard.members.iter().filter(|(number, _)| **number != but);
     others.filter_map(|(_, member)| member.zone()).collect()
@@ -156,8 +156,8 @@ fn plan_status(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     ))
 }
 
-/// A deleted cache is gone when every member whose node is alive has removed what it has; a node that comes back later
-/// finds a folder that nobody wants and removes it.
+/// Removes a deleted cache's record once every member on a live node has removed its data. A node that returns later removes its
+/// orphaned folder itself.
 fn plan_removal(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
     let mut members = cache

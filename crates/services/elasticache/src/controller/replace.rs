@@ -82,7 +82,8 @@ fn is_leaving(world: &World, member: &Member) -> bool {
     nodes.any(|node| world.roster.leaves(node))
 }
 
-/// Has a replica lead in place of a primary whose node leaves the region. One without a replica stays: its data is nowhere else.
+/// Switches over from a primary whose node is leaving the region. A primary without a replica stays, because its data is nowhere
+/// else.
 pub(crate) fn plan_departure(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
     if cache.status != Status::Available || !cache.orders.is_empty() {

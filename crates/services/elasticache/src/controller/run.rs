@@ -17,7 +17,7 @@ const IDLE_POLL_EVERY: Duration = Duration::from_secs(5);
 /// Decides about caches.
 pub struct CacheController {
     config: ControllerConfig,
-    /// Whether there was nothing to decide about at the last poll.
+    /// Whether the region had no caches at the last poll.
     idle: bool,
 }
 

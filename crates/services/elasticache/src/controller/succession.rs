@@ -8,7 +8,7 @@ use crate::decide::successor::{decide_heir, decide_successor};
 use crate::events;
 use crate::model::{Cache, Desired, Order, ShardNumber};
 
-/// Names the replica that is to lead where no Sentinel can.
+/// Designates the replica that becomes primary when no Sentinel can elect one.
 pub(crate) fn plan_succession(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
     if cache.settings.cluster_mode || cache.desired != Desired::Running {

@@ -205,7 +205,7 @@ impl<'a> Picture<'a> {
         self.shard.primary == Some(self.me())
     }
 
-    /// Whether the record asked for this member to lead.
+    /// Whether the catalog record designates this member as the next primary, by takeover or by switchover.
     fn is_asked(&self) -> bool {
         let coordinated = self.shard.coordinated.as_ref().map(|c| c.to);
         self.shard.takeover == Some(self.me()) || coordinated == Some(self.me())
@@ -308,7 +308,8 @@ impl<'a> Picture<'a> {
     fn take_over(&self) -> Option<ClusterStep> {
         // Recheck that the data is complete: the engine may have restarted and lost writes since it was designated.
         let named = self.shard.takeover == Some(self.me()) && self.facts.is_whole;
-        // A durable shard's primary, should it be back, acknowledges nothing that this member lacks.
+        // An in-sync replica of a durable shard may take over at once: even if the primary is back, it acknowledges nothing that
+        // this replica lacks.
         let is_safe = self.facts.primary_dead
             || self.shard.in_sync.replicas.contains(&self.me())
             || is_primary_lost(self.facts.nodes);

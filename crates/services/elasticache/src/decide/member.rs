@@ -50,11 +50,11 @@ pub struct MemberFacts {
     /// For a monitored primary that is down with complete data: whether Sentinels know a replica that they could promote
     /// meanwhile.
     pub replaceable: bool,
-    /// With cluster mode: what it waits for before it starts, if for anything (`decide::cluster`).
+    /// In cluster mode: the condition that the stopped engine must wait for before it starts, if any (`decide::cluster`).
     pub cluster_waits: Option<&'static str>,
     /// How long its engine has been down, or the agent has been polling without one.
     pub down_ms: u64,
-    /// How long its running engine has contradicted the record.
+    /// How long the running engine's replication role has differed from the one in the catalog record.
     pub contradicts_ms: u64,
     /// How long ago somebody else changed its running engine's role, if anybody did at the record's epoch.
     pub moved_ms: Option<u64>,
@@ -62,7 +62,7 @@ pub struct MemberFacts {
     pub restarts: u32,
     /// How long its engine has been due to restart.
     pub due_ms: u64,
-    /// How long a replica has followed its engine.
+    /// How long at least one replica has been replicating from this member's engine.
     pub followed_ms: u64,
     /// The engine.
     pub engine: EngineFacts,
@@ -174,7 +174,7 @@ fn decide_role(facts: &MemberFacts, follows: Option<SocketAddr>) -> MemberStep {
     };
     let agreed = match facts.sentinel {
         _ if !facts.watched => true,
-        // The Sentinel has not heard of the successor yet.
+        // The primary is dead, and the local Sentinel has not heard of its successor yet, so do not wait for it to agree.
         at if facts.primary_dead && at.is_none_or(|at| Some(at) == follows) => true,
         Some(at) => Some(at) == named,
         None => facts.contradicts_ms >= CONTRADICTION_MAX_MS,

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::model::{ShardNumber, SlotRange};
 
-/// Spreads the slots evenly over the shards that stay, moving as few as that takes: each keeps its lowest. `shards`: what
-/// each has.
+/// Spreads the hash slots evenly over the shards that stay, moving as few as possible: each keeps its lowest slots. `shards` has
+/// the current assignment.
 #[must_use]
 pub fn decide_slots(
     shards: &BTreeMap<ShardNumber, Vec<SlotRange>>,

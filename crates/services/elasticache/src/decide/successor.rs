@@ -25,7 +25,7 @@ use crate::model::{
 
 /// How long after a primary's confirmed crash a successor may be named at once. Sentinels and clusters begin to elect only later.
 pub const AT_ONCE_MS: u64 = 2_000;
-/// The quorum of a Sentinel that starts no election.
+/// A Sentinel `quorum` that can never be reached, so that the Sentinel votes in elections but starts none.
 pub const ONLY_VOTES: u16 = u16::MAX;
 /// How long the other Sentinels leave an election to the first one.
 const HEAD_START_MS: u64 = 2_000;
@@ -194,7 +194,7 @@ fn heir_of_the_dead(shard: &Shard, reports: &Reports) -> Option<MemberNumber> {
     (all && saw_death(reports.get(&heir)?)).then_some(heir)
 }
 
-/// How long replicas have to be without the primary, and which of them may lead then.
+/// How long replicas must be without their primary before one is promoted, and a predicate for those that are eligible.
 fn patience(shard: &Shard, reports: &Reports) -> (u64, fn(&MemberReport) -> bool) {
     if shard.coordinated.is_some() {
         return (HAND_OVER_LOST_MS, |_| true);

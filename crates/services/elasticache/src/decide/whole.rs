@@ -1,4 +1,4 @@
-//! Whether a member has all that it ever acknowledged.
+//! Decides whether a cache member's data is complete: whether it has every write that it ever acknowledged.
 
 use std::net::SocketAddr;
 
@@ -30,8 +30,8 @@ pub fn becomes_whole(info: &ServerInfo, is_primary: bool) -> bool {
     }
 }
 
-/// Whether Sentinels may promote a server once its primary is gone: a replica, from when it has copied one. Data from disk, or on
-/// a replaced primary, may be very stale. `could`: whether they might at the last poll, `led`: whether it led then.
+/// Whether Sentinels may promote a server: a replica only once it has synced from a primary. Data from disk, or on a replaced
+/// primary, may be very stale. `could` and `led` say whether it was promotable, and whether it was primary, at the last poll.
 #[must_use]
 pub fn may_be_promoted(could: bool, led: bool, info: &ServerInfo) -> bool {
     match &info.replica {
@@ -40,8 +40,8 @@ pub fn may_be_promoted(could: bool, led: bool, info: &ServerInfo) -> bool {
     }
 }
 
-/// Whether an engine of a group without cluster mode has what its shard's primary wrote at the record's epoch. `primary`: where
-/// that is, if it is another member.
+/// Whether an engine without cluster mode has the writes of the current epoch: it is the recorded primary, or is synced from it.
+/// `primary` is that one's address, if it is another member.
 #[must_use]
 pub fn has_its_epoch(info: &ServerInfo, is_primary: bool, primary: Option<SocketAddr>) -> bool {
     match &info.replica {

@@ -20,7 +20,7 @@ pub enum Status {
     Deleting,
     /// It could not be made; events say why.
     CreateFailed,
-    /// The snapshot that it was to begin with could not be loaded.
+    /// The snapshot from which the cache was to be restored could not be loaded.
     RestoreFailed,
 }
 

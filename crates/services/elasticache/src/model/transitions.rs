@@ -8,10 +8,11 @@ use quorate_base::{NodeId, UnixMillis};
 use crate::model::topology::{Coordinated, Member, MemberNumber, MemberState, Shard};
 
 impl Shard {
-    /// Records an election of the Sentinels or of a cluster; returns the previous primary. Does nothing when it is not news, or
-    /// the elected one is no member. The Sentinel that leads a failover has its epoch before it names the new primary: an epoch
-    /// that names the same primary tells nothing. A switchover is ended by the party that performs it: in a cluster, by the
-    /// election itself.
+    /// Records the result of a Sentinel or cluster election, and returns the previous primary. Does nothing if the epoch is not
+    /// newer, or the winner is not a member.
+    ///
+    /// An epoch that names the same primary is ignored: the Sentinel that leads a failover has its epoch before it names the new
+    /// primary. During a switchover only a cluster's election counts; otherwise the member that performs the switchover ends it.
     pub fn follow_election(
         &mut self,
         leader: MemberNumber,

@@ -43,7 +43,7 @@ const NEWEST: &[&str] = &[
     "msetex",
 ];
 
-/// Commands that have subcommands.
+/// The known subcommands, in the ACL notation `command|subcommand`.
 #[rustfmt::skip]
 const SUBCOMMANDS: &[&str] = &[
     "acl|cat", "acl|deluser", "acl|dryrun", "acl|genpass", "acl|getuser", "acl|help", "acl|list", "acl|load", "acl|log",

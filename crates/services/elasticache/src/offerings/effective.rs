@@ -100,7 +100,7 @@ fn redis(
     let mut directives = Vec::new();
     for (name, value) in values {
         let value = match *name {
-            // Zero would mean no bound at all.
+            // At least 1, because a `maxmemory` of zero would mean no limit at all.
             "maxmemory" => maxmemory.max(1).to_string(),
             "maxclients" => node_type.clients_max().to_string(),
             "cluster-enabled" => if cluster_mode { "yes" } else { "no" }.to_owned(),
@@ -216,8 +216,8 @@ fn memcached(
 /// (github.com/memcached/memcached/issues/1094).
 const CHUNK_IN_KIB_SINCE: [u64; 3] = [1, 6, 24];
 
-/// Bytes of the largest item and of the largest chunk. Memcached wants the chunk to divide both its page (one mebibyte) and the item: the chunk becomes a power of two, and the item a multiple of
-/// it. An item can have half of the memory.
+/// Memcached's maximum item size and slab chunk size, in bytes. The chunk size must divide both the page (1 MiB) and the item size,
+/// so it is rounded to a power of two, and the item size to a multiple of it. An item may take at most half of the memory.
 fn item_and_chunk(values: &BTreeMap<&str, String>, memory_mib: u64) -> (u64, u64) {
     let item = number(values, "max_item_size").clamp(1_024, memory_mib << 19);
     let chunk = number(values, "slab_chunk_max").clamp(1_024, item.min(1 << 19));

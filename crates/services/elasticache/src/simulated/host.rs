@@ -67,7 +67,7 @@ impl Host {
         }
     }
 
-    /// Whether its power has come back with this step.
+    /// Ends the host's faults that have expired. True if its power has just come back.
     pub(super) fn repair(&mut self, now: u64) -> bool {
         self.unplugged_until = self.unplugged_until.filter(|until| *until > now);
         let was_off = !self.has_power();

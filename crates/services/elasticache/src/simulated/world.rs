@@ -16,7 +16,7 @@ const RECOVERY_MAX: u64 = 1_200;
 #[derive(Default)]
 pub(super) struct Ledger {
     pub(super) written: u32,
-    /// The writes that a replica had.
+    /// The writes that a replica confirmed, which must never be lost.
     pub(super) confirmed: Vec<u32>,
     /// Changes of primary without an election.
     pub(super) unelected: u64,

@@ -15,7 +15,7 @@ pub(crate) struct ClusterClient {
     ca_pem: Option<String>,
     password: String,
     clients: BTreeMap<SocketAddr, RedisClient>,
-    /// Where each key was found last.
+    /// The node on which each key was last found.
     places: BTreeMap<String, SocketAddr>,
     /// Counts of the errors other than MOVED and ASK.
     pub other_errors: BTreeMap<String, u32>,
@@ -57,7 +57,7 @@ impl ClusterClient {
         assert_eq!(copies, 1);
     }
 
-    /// A key of a shard.
+    /// Finds a key whose hash slot belongs to this shard.
     pub(crate) async fn key_of(&mut self, number: u16, shard: &Shard) -> String {
         let primary = shard.primary_member().unwrap().address.unwrap();
         for at in 0..1_000 {

@@ -109,7 +109,7 @@ pub(crate) async fn slots_go_on_moving_when_primaries_die() {
     region.stop().await;
 }
 
-/// As after the death of a primary that owned the slots briefly.
+/// Slots without an owner, as after the death of a primary that held them briefly, end up at the shard that they are assigned to.
 pub(crate) async fn slots_that_nobody_has_come_to_who_is_to_have_them() {
     let region = formed(2, false).await;
     let mut client = region.client();

@@ -127,7 +127,8 @@ impl<'a> Request<'a> {
         )?)
     }
 
-    /// Whether an entity holds a policy in a way that `PolicyUsageFilter` admits.
+    /// Whether a user, group or role uses a managed policy, as an attachment or as a boundary, in the way that `PolicyUsageFilter`
+    /// selects.
     pub(super) fn is_holder(&self, entity: &Entity, policy_arn: &str) -> bool {
         let usage = &self.input.policy_usage_filter;
         (usage.admits("PermissionsPolicy") && entity.attached.contains(policy_arn))

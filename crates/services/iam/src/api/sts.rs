@@ -89,7 +89,7 @@ impl StsService {
                 seconds
             },
         );
-        // Only test mode has callers without a secret, and it accepts any token.
+        // Fall back to a random signing secret: only test mode has callers without one, and it accepts any session token.
         let secret = self
             .directory
             .signing_secret(&session)?

@@ -82,7 +82,7 @@ impl Directory {
                 .expect("plain data")
                 .len()
         };
-        // A full account must still be able to switch a key off, which adds one byte.
+        // Allow one byte beyond the size limit, so that a full account can still deactivate a key, which adds one byte.
         within(bytes(after), "BytesPerAccount", BYTES_MAX).or_else(|full| {
             if bytes(after) <= bytes(before) + 1 {
                 Ok(())

@@ -11,7 +11,7 @@ use crate::model::Kind;
 use crate::session::Session;
 
 impl AccessKey {
-    /// The same permissions, with `aws:CalledVia` set to a service such as `cloudformation`.
+    /// A copy of this access key whose calls count as made via a service such as `cloudformation` (`aws:CalledVia`).
     #[must_use]
     pub fn via(&self, service: &str) -> Arc<AccessKey> {
         let mut permissions = self.permissions.clone();

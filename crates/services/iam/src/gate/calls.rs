@@ -33,7 +33,7 @@ const LOOKUP_ROUNDS_MAX: usize = 2;
 pub enum Enforcement {
     /// A call that the policies do not allow is refused.
     Enforce,
-    /// Policies are enforced, and the steps that a service takes for its caller need an Allow too, as at AWS.
+    /// Policies are enforced, and the calls that a service makes on its caller's behalf need an Allow too, as at AWS.
     Strict,
     /// A call that the policies do not allow is executed anyway, logged and recorded.
     Log,
@@ -124,7 +124,8 @@ impl Gate {
         self.enforces() && (id.starts_with("AKIA") || id.starts_with("ASIA"))
     }
 
-    /// Whether the console offers an action. The call itself is authorized as usual.
+    /// Whether the caller's policies might allow an IAM action, so that the console offers it. The call itself is authorized as
+    /// usual.
     #[must_use]
     pub fn could_allow(&self, caller: &Caller, action: &str) -> bool {
         !self.enforces() || caller.key.permissions.could_allow(action)
@@ -229,8 +230,8 @@ impl Gate {
         Ok(complete)
     }
 
-    /// Authorizes `quorate:OPERATION`, for which AWS has no call. It is recorded before it is done: a fault may take the catalog
-    /// away.
+    /// Authorizes `quorate:OPERATION`, which has no AWS equivalent. It is audited before it runs, because an injected fault may
+    /// make the catalog unavailable.
     ///
     /// # Errors
     /// If the policies deny the operation.

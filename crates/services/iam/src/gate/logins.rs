@@ -32,7 +32,7 @@ impl Gate {
         let session = session_token(token, &HeaderMap::new());
         let service = expected.audience.service;
         let operation = Operation::new("Connect", Effect::DataRead);
-        // Engines take tokens only over TLS.
+        // The login counts as secure transport, because engines accept tokens only over TLS.
         let circumstances = Circumstances {
             now_s: now.seconds(),
             region: expected.region.as_str(),

@@ -22,7 +22,7 @@ fn released<R: Record>(table: &str, stored: Value) -> R {
     record
 }
 
-/// An entity with all fields set, also those of other kinds.
+/// A stored IAM entity with every field set, including those that belong to other kinds of entity.
 fn entry(kind: &str) -> Entry {
     let entity = json!({
         "kind": kind, "account": "123456789012", "name": "App", "path": "/team/", "id": kind,

@@ -25,7 +25,7 @@ pub(super) fn access(
 }
 
 impl Request<'_> {
-    /// AWS's default, which leaves all decisions to the account's IAM policies.
+    /// AWS's default key policy, which leaves all decisions to the account's IAM policies.
     pub(super) fn default_policy(&self) -> String {
         let statement = json!({
             "Sid": "Enable IAM User Permissions",

@@ -13,7 +13,7 @@ use crate::key::{KeyState, KmsKey};
 use crate::lock::{require_usable, write_key};
 use crate::names::find;
 
-/// The services' default keys. They have no record and no material, and each one's alias is its id.
+/// The AWS-managed default keys of services. They have no catalog record and no key material, and each one's alias is its id.
 pub(super) const MANAGED: [&str; 4] = [
     "alias/aws/dynamodb",
     "alias/aws/elasticache",
@@ -123,7 +123,7 @@ impl Request<'_> {
         Ok(key)
     }
 
-    /// As `key_by_id`, for one that is not pending deletion.
+    /// As `key_by_id`, but also rejects a KMS key that is pending deletion.
     pub(super) fn living_key(&self, member: &Member<String>) -> Result<Stored<KmsKey>, Refusal> {
         let key = self.key_by_id(member)?;
         match key.record.state {
@@ -158,7 +158,7 @@ impl Request<'_> {
         self.is_forwarded && self.input.key_id.get().is_none()
     }
 
-    /// One page of items, in the order of their markers.
+    /// One page of a KMS listing, with its items ordered by their pagination keys.
     pub(super) fn page(
         &self,
         list: &str,

@@ -113,12 +113,12 @@ struct Run {
 #[derive(Clone)]
 struct LogSource {
     server: Server,
-    /// The id of the data copy that the engine runs on.
+    /// The id of the on-disk copy of the database that the engine runs on.
     copy: String,
 }
 
 impl Member {
-    /// The time before which all of the instance's log is archived; none where no archive waits for it.
+    /// The time before which all of the instance's log is archived; none if its log is not being archived.
     pub(super) fn archived_until(&self) -> Result<Option<UnixMillis>, CatalogError> {
         let chains = self
             .backup()?
@@ -316,8 +316,8 @@ impl Run {
         Ok(())
     }
 
-    /// Whether an automated snapshot was ordered since the folder was begun. A restore reads a folder from its first file, and one
-    /// from that snapshot should not depend on older log.
+    /// Whether an automated snapshot was ordered since the current archive folder was started. A restore reads a log folder from
+    /// its first file, and a restore from that snapshot should not depend on older log.
     fn has_later_base(&self) -> Result<bool, CatalogError> {
         let snapshots = self.host.catalog.view().table::<Snapshot>()?;
         let own = automated_of(snapshots.indexed(&self.resource_id), &self.resource_id);
@@ -376,7 +376,7 @@ impl Run {
         // The next log file gets a fresh scratch file; a leftover only costs disk space.
         fs::remove_file(&self.scratch).map_err(EngineError::io("remove a piece of the log"))?;
         match stored {
-            // If the object exists, an earlier reply was lost: only this run uses the name.
+            // If the object exists, the reply to an earlier upload was lost: no other archiver uses the name.
             Ok(_) | Err(ArchiveError::AlreadyThere { .. }) => {}
             Err(e) => return Err(e.into()),
         }
@@ -400,7 +400,7 @@ impl Run {
         Ok(is_behind)
     }
 
-    /// Applies `change` to the backup's record. Fails once this run has been superseded.
+    /// Applies `change` to the backup's record. Fails once another archiver has taken the backup over.
     async fn tell(
         &self,
         change: impl Fn(&mut InstanceBackup) -> bool,

@@ -167,7 +167,7 @@ impl Assignment {
         self.write(host, None, true, |_| {}).await
     }
 
-    /// As `change`; where `insist` says so, record and event are written even when nothing changed.
+    /// Like `change`. With `insist`, the record and the event are written even if nothing changed.
     pub(crate) async fn write(
         &self,
         host: &AgentHost,

@@ -70,7 +70,7 @@ impl Driven for Member {
         self.encrypted_folder.unlock().await?;
         self.notice_exit();
         if self.engine.is_none() {
-            // A replacement of the data that this node's last run left unfinished is completed.
+            // Finish swapping in a fresh copy of the data, if the node stopped in the middle of that.
             self.paths.take_fresh(&self.host.account)?;
             self.paths.discard_image()?;
             let grows = self.upgrading.as_ref().is_some_and(Upgrading::grows);

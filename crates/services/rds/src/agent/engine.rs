@@ -45,7 +45,7 @@ pub(crate) trait InstanceEngine: Sync {
     /// Makes an empty database.
     async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
 
-    /// Whether a server's first commits wait for its standby, where it has one.
+    /// Whether a starting primary must wait for its synchronous standby from its very first commit.
     async fn waits_from_start(
         &self,
         member: &Member,
@@ -84,7 +84,7 @@ pub(crate) trait InstanceEngine: Sync {
         from: &UpstreamFacts,
     ) -> Result<Progress, StepError>;
 
-    /// Has a copy follow a primary whose history has diverged from its own.
+    /// Rewinds or recopies a member's data, so that it can replicate from a primary whose log has diverged from its own.
     async fn realign(
         &self,
         member: &mut Member,
@@ -133,14 +133,14 @@ pub(crate) trait InstanceEngine: Sync {
 /// A running server of an instance.
 #[async_trait]
 pub(crate) trait InstanceServer: SqlServer {
-    /// Makes the accounts and the first database of a new instance. Can be run again.
+    /// Creates the SQL accounts and the first database of a new instance. It is idempotent.
     async fn make_accounts(
         &self,
         member: &Member,
         assignment: &Assignment,
     ) -> Result<(), StepError>;
 
-    /// Adapts the roles to the major version that the data was brought to.
+    /// Updates the SQL roles after a major version upgrade.
     async fn renew_roles(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
 
     /// Prepares a new primary to accept replicas.

@@ -10,7 +10,7 @@ use crate::agent::upgrading::Upgrading;
 use crate::decide::member::{CopyFacts, EngineFacts, Lineage, MemberFacts};
 use crate::model::{Instance, MemberState, Role};
 
-/// The history that an instance's primary writes: its resource id and its current epoch.
+/// The lineage of the log that an instance's primary writes: the instance's resource id and its current epoch.
 pub(crate) fn lineage(instance: &Instance) -> Lineage {
     Lineage {
         resource_id: instance.resource_id.clone(),
@@ -78,7 +78,7 @@ impl Member {
         })
     }
 
-    /// Records on disk which instance and epoch the copy continues, and in which role.
+    /// Records in the data folder which instance and epoch the data belongs to, and whether as primary or as follower.
     pub(crate) fn mark(
         &self,
         assignment: &Assignment,

@@ -33,8 +33,8 @@ pub(super) async fn forward_lease(
     loop {
         let is_fenced = *fenced.borrow_and_update();
         let end = *until.borrow_and_update();
-        // Past the last deadline, the supervisor process (guard) has frozen the engine. A renewal updates the catalog view, so any
-        // promotion meanwhile is visible.
+        // If the last deadline has passed, the supervisor process (guard) has frozen the engine. A lease renewal updates the
+        // catalog view, so a failover in the meantime is visible here.
         if given.is_some_and(|given| given <= Instant::now()) {
             if !is_primary(&host, &resource_id) {
                 server.process().kill().await;

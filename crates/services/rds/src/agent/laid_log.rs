@@ -28,7 +28,7 @@ pub(super) enum Layout<'a> {
 /// The archived WAL or binlog that a restore has written to disk so far.
 #[derive(Default)]
 pub(super) struct Laid {
-    /// The stretches of a binlog, each written by one primary.
+    /// The binlog files, grouped by the primary that wrote them.
     pub(super) legs: Vec<BinlogLeg>,
     /// Whether it has a transaction later than the restore target.
     pub(super) goes_beyond: bool,
@@ -126,7 +126,7 @@ impl Laid {
         }
     }
 
-    /// Records that all log written so far was archived before the restore target.
+    /// Records that all binlog downloaded so far was archived before the restore's target time.
     fn note_all_early(&mut self) {
         let files = self.legs.iter_mut().flat_map(|leg| &mut leg.files);
         for file in files.rev().take_while(|file| file.early_bytes != u64::MAX) {

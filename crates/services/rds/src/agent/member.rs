@@ -36,7 +36,7 @@ use crate::model::{DataReport, EngineState, Instance, MemberReport, Takeover};
 /// The running engine of a member.
 pub(crate) struct Engine {
     pub(crate) server: Server,
-    /// Whether it leads: takes writes.
+    /// Whether the engine runs as the primary, and so accepts writes.
     pub(crate) leads: bool,
     /// Digest of the parameters that it was last given.
     pub(crate) digest: String,

@@ -125,7 +125,7 @@ impl Watch {
         let bytes_max = space.session_bytes_max(files);
         if !space.is_outgrown(before, files) {
             let left = bytes_max.saturating_sub(files.session_bytes);
-            // Slow down only if the files are unchanged: a busy server answers slowly, but needs monitoring most.
+            // Poll less often only if the temporary files are unchanged: a busy server answers slowly, but needs monitoring most.
             let thrift = if files == before {
                 took * REST_FACTOR
             } else {

@@ -74,7 +74,7 @@ impl Starts {
     }
 }
 
-/// The inputs of a start that users can change.
+/// A fingerprint of the inputs of an engine's start that users can change: version, class, pending operation and parameters.
 fn wish(instance: &Instance, group: Option<&ParameterGroup>) -> String {
     let digest = WantedParameters::of(instance, group).map(|wanted| wanted.digest());
     let settings = &instance.settings;
@@ -136,7 +136,7 @@ impl Member {
             .await
     }
 
-    /// Whether this member's state determines the whole instance's status.
+    /// Whether this member is the primary, whose state determines the whole instance's status.
     fn speaks_for(&self, assignment: &Assignment) -> bool {
         let topology = &assignment.instance().topology;
         topology.role_of(&self.host.config.node) == Some(Role::Primary)

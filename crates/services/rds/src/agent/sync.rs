@@ -22,7 +22,7 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The part of `standby_loss` that allows for a slow answer. A standby whose node has ended does not get it.
 const SLOW_ANSWER: Duration = Duration::from_secs(1);
 
-/// At most this much of the time before a poll counts as silence: an idle primary is polled seldom.
+/// At most this much of the time between two polls counts as the standby's silence, because an idle primary is polled seldom.
 const UNSEEN_MAX: Duration = Duration::from_millis(500);
 
 /// One incarnation of a standby: a fresh copy starts another.
@@ -71,7 +71,7 @@ pub(crate) struct SyncWatch {
 }
 
 impl SyncWatch {
-    /// Takes in what the primary sees of its standby.
+    /// Records the standby's replication progress, as the primary reports it at this poll.
     fn see(&mut self, seen: Seen, now: Instant) {
         let came_further = seen.progress > self.progress;
         let was_well = std::mem::replace(&mut self.is_well, came_further || seen.has_all);

@@ -170,12 +170,13 @@ impl Member {
         let place = upgrading.place.clone();
         let began = upgrading.began;
         self.declare_upgraded(assignment, &place, began).await?;
-        // A record that has changed meanwhile is read again.
+        // Reread the record, which may have changed meanwhile, and swap in the upgraded data if it is committed.
         self.settle_upgrade().await?;
         Ok(Progress::Done)
     }
 
-    /// The upgrade's commit point. Does nothing when the record has changed so that the copy's marker does not fit.
+    /// Commits a major upgrade in the catalog. Does nothing if the topology has changed since, so that it no longer matches the
+    /// upgraded copy.
     async fn declare_upgraded(
         &self,
         assignment: &Assignment,
@@ -195,7 +196,7 @@ impl Member {
         };
         let marker = MemberMarker {
             incarnation: incarnation.unwrap_or_default().to_string(),
-            // A replica keeps its marker's role and history.
+            // A replica keeps the role, source and epoch that its data folder records.
             ..present
                 .filter(|m| m.role != MemberRole::Primary)
                 .unwrap_or(led)
@@ -223,7 +224,8 @@ impl Member {
             .await
     }
 
-    /// Swaps in the upgraded copy if the newest record commits it. On a node that does not lead it is of no use.
+    /// Swaps in the upgraded data if the newest catalog record has committed the upgrade. A node that is not the primary discards
+    /// it.
     pub(super) async fn settle_upgrade(&mut self) -> Result<(), StepError> {
         let instances = self.host.catalog.list::<Instance>().await?;
         let mut instances = instances.iter().map(|stored| &stored.record);

@@ -62,7 +62,7 @@ impl Upgrading {
         }
     }
 
-    /// Whether no server may start on the data meanwhile.
+    /// Whether the upgrade has exclusive use of the data, so that no server may start on it.
     #[must_use]
     pub fn needs_data(&self) -> bool {
         matches!(self.phase, Phase::Changing | Phase::Whole)

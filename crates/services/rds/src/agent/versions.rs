@@ -47,8 +47,8 @@ impl TakenVersion {
         series(&self.runs) == series(record)
     }
 
-    /// The messages for the event of a correction; AWS's words for a minor version's upgrade. `subject` is as in `Database
-    /// instance`.
+    /// The event's message and category when an engine runs another version than recorded. A newer one gets AWS's text for a minor
+    /// upgrade. `subject` is as in `Database instance`.
     pub fn told(&self, subject: &str) -> (String, EventCategory) {
         let TakenVersion { recorded, runs } = self;
         if version_key(runs) > version_key(recorded) {

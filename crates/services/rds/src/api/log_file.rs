@@ -76,7 +76,7 @@ fn lines(asked: i64) -> Result<u32> {
     })
 }
 
-/// Reads a marker: `0` for the beginning, else two numbers as in `17:13387550`.
+/// Parses the `Marker` of a log download: `0` for the beginning, else the log's id and an offset, as in `17:13387550`.
 fn read_marker(text: &str) -> Result<LogPosition> {
     if text == "0" {
         return Ok(LogPosition::Beginning);

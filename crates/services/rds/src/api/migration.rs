@@ -32,7 +32,7 @@ pub(crate) async fn later_version(
     };
     let engines = Engines::read(context).await?;
     let later = target(&engines, engine, (current, told), asked, true)?;
-    // The earlier version has to open the data first.
+    // Hosts need the source's version too, because it opens the restored data before the upgrade.
     engines.check_capacity(context, current, None, false)?;
     require_current_nodes(context).await?;
     Ok(Some(later))

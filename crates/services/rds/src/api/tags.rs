@@ -151,7 +151,7 @@ impl Visit<'_> {
         .await
     }
 
-    /// `field` finds the tags in the record of an Aurora cluster; none where no cluster has them.
+    /// Reads or edits tags stored in an Aurora cluster's record, which `field` locates; none if no cluster has them.
     async fn in_cluster(
         &self,
         field: impl for<'c> Fn(&str, &'c mut Cluster) -> Option<&'c mut Tags>,
@@ -159,7 +159,7 @@ impl Visit<'_> {
         self.within(field, records::change).await
     }
 
-    /// The tags of a resource that is not found by its record's id.
+    /// Reads or edits the tags of a resource that is found by searching all records of a table with `field`.
     async fn within<R: Record>(
         &self,
         field: impl for<'r> Fn(&str, &'r mut R) -> Option<&'r mut Tags>,

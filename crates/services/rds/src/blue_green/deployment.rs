@@ -43,7 +43,7 @@ pub(crate) struct SideState {
     /// Its last ARN, for the time after its deletion.
     pub(crate) arn: String,
     pub(crate) trouble: Option<String>,
-    /// Whether publications or subscriptions were removed at the end.
+    /// Whether this side's logical replication (publications or subscriptions) was removed when the deployment ended.
     pub(crate) is_unlinked: bool,
 }
 
@@ -63,7 +63,7 @@ pub(crate) struct Target {
 pub enum Stage {
     /// The blue side is checked, and begins to retain its changes for replication. The green one is its read replica.
     Publishing,
-    /// The replica replays up to this position, from which the changes are kept.
+    /// The green side replays the blue side's log up to this position, from which the blue side retains its changes.
     Copying(Position),
     /// The replica is promoted, at this position or later.
     Detaching(Position),

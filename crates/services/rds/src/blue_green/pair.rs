@@ -139,7 +139,7 @@ impl Pair {
             .replace(&self.stored, &next.stored.record))
     }
 
-    /// Adds an event under the name that applications use.
+    /// Adds an event about the blue/green deployment to the transaction, under the blue side's name, which applications use.
     pub(super) fn tell(&self, owner: &ResourceOwner, txn: Txn, news: &str) -> Txn {
         let Some(blue) = &self.blue else { return txn };
         let event = if matches!(blue, Side::Instance(_)) {

@@ -184,7 +184,7 @@ impl Side {
         })
     }
 
-    /// The identifiers of its read replicas, or of its members.
+    /// The identifiers of this side's read replicas, or of its DB instances if it is a cluster.
     pub(crate) fn parts(&self, view: &View) -> Result<Vec<String>, CatalogError> {
         Ok(match self {
             Side::Instance(_) => self.replicas(view)?.into_iter().map(|it| it.id).collect(),

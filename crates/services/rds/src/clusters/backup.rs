@@ -17,7 +17,7 @@ const ARCHIVER_PAUSES_MAX: u32 = 3;
 /// The next step in choosing the node that archives the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ArchiverDecision {
-    /// All is as it should be, or something is waited for.
+    /// Leave the archiver as it is, for now.
     Wait,
     /// The attempt has ended, for this reason.
     Over(String),

@@ -195,7 +195,7 @@ pub fn upgraded(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
             member.parameter_group.clone_from(group);
         }
         if member.state == MemberState::Running {
-            // Engines of the earlier version follow nobody any more.
+            // After a major upgrade, engines of the old version can no longer follow the writer, so they must start again.
             set_state(member, MemberState::Building, at.now);
         }
     }
@@ -212,8 +212,8 @@ fn with_state(cluster: &Cluster, at: &At<'_>, state: MemberState) -> Option<Clus
     Some(record)
 }
 
-/// Whether a deleted member's engine may end: the writer goes on until another member has taken over, while there is one
-/// that should.
+/// Whether a deleted member's engine may stop. A writer keeps running until another member has taken over, if there is one that
+/// should.
 #[must_use]
 pub fn may_let_go(cluster: &Cluster, id: &str) -> bool {
     let deleted = |member: &ClusterMember| member.desired == MemberDesired::Deleted;

@@ -77,7 +77,7 @@ fn deleting(snapshot: &Snapshot) -> Snapshot {
     }
 }
 
-/// Plans for the archived logs whose instance is gone: they go with it, or when they are too old.
+/// Plans the removal of deleted instances' archived logs: at once, or when their retention ends.
 pub(super) fn plan_logs(world: &World) -> Vec<Plan> {
     let gone = world
         .backups

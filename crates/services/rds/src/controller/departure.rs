@@ -1,7 +1,7 @@
-//! Members whose node is to leave the region: another one is made first, and takes over once it has everything.
+//! Moves members off a node that is leaving the region: a replacement is built first, and takes over once it has caught up.
 //!
-//! A primary hands over to its standby (`plan_failover`), where need be to one that is made for that (`plan_standby`). This
-//! module moves standbys, and read replicas, whose only member nobody can take over from.
+//! A primary hands over to its standby (`plan_failover`), which is created for that if need be (`plan_standby`). This module moves
+//! standbys, and read replicas, which have no other member to take over.
 
 use quorate_base::NodeId;
 use quorate_control::{Plan, Stored};

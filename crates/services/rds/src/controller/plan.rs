@@ -115,7 +115,8 @@ fn plan_primary(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
         told.as_slice(),
         &format!("primary placed on {node}"),
     );
-    // The source's agent watches only its own record, and has to admit the replica before that copies it.
+    // Rewrite the source's record to wake its agent, which watches only that record, and must admit the replica before it can copy
+    // the data.
     if let Some(source) = instance
         .source
         .as_ref()
@@ -391,8 +392,8 @@ fn plan_status(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     ))
 }
 
-/// A deleted instance is gone when every member whose node is alive has removed its copy; a node that comes back
-/// later finds a copy that nobody wants and removes it. Replicas become instances of their own first.
+/// Removes a deleted instance's record once every member on a live node has removed its data. A node that returns later removes its
+/// orphaned data itself. Replicas are promoted first.
 fn plan_removal(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let waiting = world
         .replicas(&stored.id)

@@ -104,7 +104,7 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Instance>) -> Option<P
         UpgradeStage::Saving(id) => world.snapshots.get(id).map(|saved| saved.record.status),
         _ => None,
     };
-    // A restore has its snapshot already.
+    // An upgrade that is part of a restore needs no pre-upgrade snapshot: the restored one serves as that.
     let days = if instance.status == Status::Creating {
         0
     } else {

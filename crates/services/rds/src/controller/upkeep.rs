@@ -1,5 +1,5 @@
-//! Removes snapshots of instances that are to go: what they have in the archive, then their records. Runs beside the
-//! controller, as that takes time; may be done twice.
+//! Removes the snapshots of instances that are marked for deletion: their archive objects, then their records. It is slow, so it
+//! runs beside the controller, and it is idempotent.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -105,7 +105,7 @@ async fn poll(
 
 /// A catalog record that describes archived log files.
 pub trait ArchivedLog: Record + Clone {
-    /// Folders of the archive that nobody needs any more.
+    /// The archive folders that are no longer needed, and await deletion.
     fn going(&mut self) -> &mut BTreeSet<String>;
 }
 
@@ -121,10 +121,10 @@ impl ArchivedLog for ClusterBackup {
     }
 }
 
-/// Removes the files of log that nobody needs, then what the record says of them.
+/// Deletes archived log files that are no longer needed, then their entries in the record.
 ///
 /// # Errors
-/// [`UpkeepError`]; it may be done again.
+/// [`UpkeepError`]; the call can be retried.
 pub async fn remove_old_log<R: ArchivedLog>(
     replica: &Arc<Replica>,
     archive: Option<&Archive>,

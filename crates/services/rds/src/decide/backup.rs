@@ -136,7 +136,8 @@ pub fn decide_backup<'s>(
     let began = automated.iter();
     let began = began.map(|(_, s)| (s.created_at, s.status == SnapshotStatus::Failed));
     let window = &instance.settings.backup_window;
-    // Restores to later times must not depend on what a trial could not restore, or a standby could not apply.
+    // Take a new snapshot after a failed trial restore, or log that a standby could not apply: later restores must not depend on
+    // those.
     let failed = log.trial.as_ref().filter(|trial| trial.failure.is_some());
     let suspect_since = log.suspect.as_ref().map(|suspect| suspect.since);
     let doubted = failed.map(|trial| trial.began).max(suspect_since);
@@ -153,8 +154,8 @@ pub fn decide_backup<'s>(
     is_due.then_some(BackupStep::Take)
 }
 
-/// The backups that are too old. Their age counts from the latest restorable time: an instance that stands still keeps what it
-/// has.
+/// The backups whose retention has ended. Their age counts from the latest restorable time, so an instance whose archiving has
+/// stalled keeps them.
 fn expired(
     log: &InstanceBackup,
     bases: &[Base<LogOffset>],
@@ -187,7 +188,7 @@ mod tests {
     use crate::api::tests::world::World;
     use crate::model::{Settings, SnapshotObject};
 
-    /// A quarter past three on a day.
+    /// The tests' current time: 03:15 UTC on an arbitrary day.
     const NOW: UnixMillis = UnixMillis(20_000 * DAY_MS + 15 * 60_000 + 3 * 3_600_000);
 
     fn ago(hours: u64) -> UnixMillis {

@@ -76,7 +76,8 @@ pub fn decide_status(instance: &Instance, facts: StatusFacts) -> Option<StatusMo
     let settled = is_complete(instance) && instance.order.is_none() && instance.upgrade.is_none();
     let primary = topology.primary_member().map(|member| member.state);
     let primary_failed = primary == Some(MemberState::Failed);
-    // An instance that was stopped has served, and its engine may not run yet.
+    // Check the primary's state too: a restarted instance still counts as serving from before its stop, though its engine may not
+    // run yet.
     let is_up = topology.is_serving() && primary == Some(MemberState::Running);
     match instance.status {
         _ if instance.desired == Desired::Deleted => None,

@@ -18,12 +18,12 @@ const BEHIND: &str = "The primary's data is older than commits that were acknowl
     Bring its newest disk back, restore to a point in time, or promote a read replica. \
     To accept the loss, reboot the DB instance; with ForceFailover it continues from the standby's data";
 
-/// Whose history a copy continues: an instance (by resource id) at one of its epochs.
+/// Identifies the primary whose log a copy of the data continues: an instance, by resource id, at one of its epochs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lineage {
     /// Resource id of the instance whose primary is followed, or of the member's own instance.
     pub resource_id: String,
-    /// The epoch of that primary.
+    /// The epoch of the primary whose log the copy continues.
     pub epoch: Epoch,
 }
 
@@ -81,7 +81,7 @@ pub struct MemberFacts {
     pub failed: bool,
     /// Whether the catalog says that this member's copy may lack commits that it had acknowledged.
     pub behind: bool,
-    /// Whether a copy that led at an earlier epoch may lead at this one.
+    /// Whether data that last ran as primary at an earlier epoch may run as primary at the current one.
     pub resumes: bool,
     /// The primary that a follower should replicate from; none while that primary does not serve.
     pub upstream: Option<UpstreamFacts>,
@@ -129,9 +129,9 @@ pub enum MemberStep {
     /// The copy is gone; the sentence says why. A standby in sync takes over: as after `ReportDown`, this engine is not
     /// started at this epoch.
     Lost(&'static str),
-    /// Note on disk that the copy leads at the present epoch.
+    /// Record in the data folder that this member is the primary at the current epoch.
     Resume,
-    /// Have a follower's copy count as outdated, so that a fresh one is made.
+    /// Mark a follower's data as outdated, so that it is copied afresh.
     Rebuild,
     /// The data that was reported lost has reappeared.
     Found,

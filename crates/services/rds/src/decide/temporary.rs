@@ -14,7 +14,7 @@ pub struct TemporarySpace {
 }
 
 impl TemporarySpace {
-    /// The space in a storage that holds `used_bytes` of other files.
+    /// The space for temporary files in allocated storage of which other files use `used_bytes`.
     #[must_use]
     pub fn beside(allocation: Allocation, used_bytes: u64) -> TemporarySpace {
         TemporarySpace {

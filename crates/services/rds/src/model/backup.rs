@@ -17,12 +17,12 @@ use crate::model::{ChecksumOrder, Proved, Restore, Settings, Trial};
 #[serde(transparent)]
 pub struct LogOffset(pub u64);
 
-/// The node that archives a log: one run of the agent beside the engine that leads.
+/// Identifies the task that archives an instance's log. It runs on the primary's node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Archiver {
-    /// The epoch in which that engine leads.
+    /// The epoch of the primary whose log it archives.
     pub epoch: Epoch,
-    /// The unique name of this run of the archiver.
+    /// A unique name for this archiver task; a restarted archiver gets another.
     pub run: String,
 }
 
@@ -36,7 +36,7 @@ pub struct InstanceBackup {
     pub chains: Vec<LogChain<LogOffset>>,
     /// The engine's log position at which the last chain ends.
     pub end: Option<LogPlace>,
-    /// Folders of the archive that nobody needs any more.
+    /// Archive folders that are no longer needed, and await deletion.
     pub going: BTreeSet<String>,
     /// The deleted instance, where its backups are retained for the rest of their period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -97,7 +97,7 @@ impl InstanceBackup {
         )
     }
 
-    /// The backup once `archiver` has claimed it. None when the engine of a later epoch is archived already.
+    /// The backup's record with `archiver` as its owner. None if an archiver of a later epoch already owns it.
     #[must_use]
     pub fn taken_on(&self, archiver: &Archiver) -> Option<InstanceBackup> {
         let is_late = self
@@ -122,7 +122,7 @@ impl InstanceBackup {
         record
     }
 
-    /// The backup as `change` leaves it, if `archiver` still owns it and `change` says that it did something.
+    /// The backup's record after `change`. None if `archiver` no longer owns it, or `change` returns false.
     #[must_use]
     pub fn changed(
         &self,
@@ -136,7 +136,7 @@ impl InstanceBackup {
         change(&mut record).then_some(record)
     }
 
-    /// Fences the current archiver run, so that its agent starts a new one.
+    /// Fences the current log archiver, so that its agent starts a new one.
     pub fn restart_archiver(&mut self) {
         if let Some(archiver) = &mut self.archiver {
             archiver.run.clear();

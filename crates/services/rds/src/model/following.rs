@@ -45,7 +45,7 @@ pub struct Following {
 }
 
 impl Following {
-    /// The record after a poll that found its source; none if that changes nothing.
+    /// The record updated after a successful poll of the source's region; none if nothing changed.
     #[must_use]
     pub fn met(&self, name: String, source: Instance) -> Option<Following> {
         let met = Following {

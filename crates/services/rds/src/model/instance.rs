@@ -232,7 +232,7 @@ impl Instance {
         }
     }
 
-    /// The server that its endpoint leads to.
+    /// The address to which the instance's endpoint routes: the primary's, while it serves and is open to clients.
     pub fn target(&self) -> Option<SocketAddr> {
         self.topology
             .primary_member()?
@@ -246,7 +246,7 @@ impl Instance {
         KeyLock::status(self.key_lock, self.status.as_str())
     }
 
-    /// The program that its engines run.
+    /// The database server that the instance runs: PostgreSQL, MySQL or MariaDB.
     #[must_use]
     pub fn program(&self) -> Program {
         Program::of_version(&self.settings.engine_version)

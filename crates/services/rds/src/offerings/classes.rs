@@ -50,7 +50,7 @@ const SIZES: [(&str, u32); 11] = [
     ("48xlarge", 192),
 ];
 
-/// So many sizes from `large` on, for the families that have no gaps.
+/// The first `count` instance sizes from `large` upwards, for class families that skip no size.
 const fn up_to(count: usize) -> &'static [(&'static str, u32)] {
     SIZES.split_at(count + 1).0.split_at(1).1
 }

@@ -250,7 +250,7 @@ pub fn with_program_version(recorded: &str, version: &str) -> String {
     }
 }
 
-/// Whether a version is one that a request means: in full, by its major version, or because it stands for that.
+/// Whether an installed version satisfies the requested one: exactly, by its major version, or as a substitute.
 #[must_use]
 pub fn matches_version(engine_version: &str, asked: &str) -> bool {
     engine_version == asked
@@ -266,7 +266,7 @@ pub fn version_asked(engine_version: &str, asked: Option<&str>) -> Option<String
         .map(str::to_owned)
 }
 
-/// Whether a request for a version asks to go back from the one that users are told.
+/// Whether the requested version is older than `told`, the version that the API reports.
 #[must_use]
 pub fn is_downgrade(told: &str, asked: &str) -> bool {
     // Versions that another engine program stands in for have no order here.

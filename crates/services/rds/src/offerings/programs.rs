@@ -1,4 +1,5 @@
-//! The facts in which the programs differ. Code outside the engines' own folders asks for a fact, not for a program.
+//! The differences between PostgreSQL, MySQL and MariaDB. Code outside the engines' own folders tests these properties, not which
+//! server it is.
 
 use std::ops::RangeInclusive;
 use std::sync::LazyLock;
@@ -9,7 +10,7 @@ use super::added_parameters::{ADDED, Added, OF_MYSQL};
 use super::rules::{self, Rules, is_among};
 use super::{AuditSetting, ParameterDefault, PasswordVerifier, Program, audit, defaults};
 
-/// The properties in which one database program differs from the others.
+/// The properties in which PostgreSQL, MySQL and MariaDB differ.
 pub struct Traits {
     name: &'static str,
     title: &'static str,
@@ -56,9 +57,9 @@ pub struct Traits {
     pub later_defaults: &'static [(&'static str, &'static str)],
     /// The defaults that only Aurora clusters with `has_later_defaults` get.
     pub later_defaults_of_clusters: &'static [(&'static str, &'static str)],
-    /// The settings of `Access::ReadOnly`.
+    /// The engine settings that make clients read-only during a blue/green deployment (`Access::ReadOnly`).
     pub read_only_settings: &'static [(&'static str, &'static str)],
-    /// The further settings of `Access::Closed`.
+    /// The additional engine settings that block all clients' writes during a switchover (`Access::Closed`).
     pub closed_settings: &'static [(&'static str, &'static str)],
 }
 

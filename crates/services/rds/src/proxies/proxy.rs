@@ -139,7 +139,7 @@ impl Proxy {
             .collect()
     }
 
-    /// Its target, if it has one that exists.
+    /// The database behind the proxy, if one is registered and still exists.
     pub fn database(&self, view: &View) -> Result<Option<Database>, CatalogError> {
         self.group
             .database

@@ -40,7 +40,7 @@ fn decide_log(
                 continue;
             }
             match own.last_mut() {
-                // Skip this run of log: it has expired here, or is older than the first snapshot.
+                // Skip this folder of archived log: it has expired here, or is older than the first snapshot.
                 Some(last) if run.after < last.end() => continue,
                 None if run.end < first => continue,
                 Some(last) if last.since == chain.since && last.end() == run.after => {

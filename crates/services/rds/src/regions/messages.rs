@@ -45,7 +45,8 @@ pub(super) struct Visit {
     pub(super) may_begin: bool,
     /// The snapshot that a replica waits for.
     pub(super) seed: Option<String>,
-    /// The follower's membership in a global cluster. A secondary follows whichever cluster of its history the region has.
+    /// The follower's membership in a global cluster. A secondary follows whichever cluster in the source's region shares its
+    /// history of writes.
     #[serde(default)]
     pub(super) global: Option<Membership>,
 }

@@ -151,7 +151,7 @@ async fn receive(node: Reception, from: RegionName, visit: Visit) -> Result<News
     if !txn.is_empty() {
         catalog.commit(txn).await?;
     }
-    // A follower asks for an older snapshot when it needs it.
+    // Grant access only to the newest snapshot: the other region requests an older one when it needs it.
     if let Some(newest) = snapshots
         .iter()
         .max_by_key(|stored| stored.record.created_at)
@@ -240,7 +240,7 @@ async fn receive_for_cluster(
         (Some(_), Some(_)) => Txn::new(),
     };
     if known.is_none_or(|known| known.record != follower) {
-        // A concurrent deletion conflicts, rereads, and finds the replica.
+        // Rewrite the source's record, so that its concurrent deletion conflicts, rereads, and finds the replica.
         txn = txn.put(&id, &follower).replace(&source, &source.record);
     }
     if !txn.is_empty() {

@@ -21,8 +21,8 @@ pub struct Reception {
 }
 
 impl Reception {
-    /// Lets another region read a snapshot's objects. A snapshot may have parts in the folders of earlier ones, which only its
-    /// manifest tells.
+    /// Lets another region read a snapshot's archive objects. Some may be in earlier snapshots' folders, so the manifest is read to
+    /// find them.
     pub(super) async fn share(
         &self,
         with: &RegionName,

@@ -83,7 +83,8 @@ impl Trust {
         })
     }
 
-    /// A server's certificate. Beside the region's root it has the authorities whose clients the server admits.
+    /// Issues an engine's server certificate. Its CA list has the region's root, and the CAs whose replication clients the server
+    /// accepts.
     pub(crate) fn server(
         &self,
         issuer: &EngineIssuer,

@@ -112,7 +112,7 @@ fn numbers_beyond_the_range_name_their_place() {
     }
 }
 
-/// `1:column:length` of the first `token`.
+/// The position of the first occurrence of `token`, as error messages give it: `1:column:length`.
 fn at(text: &str, token: &str) -> String {
     format!("1:{}:{}", text.find(token).unwrap() + 1, token.len())
 }

@@ -52,7 +52,7 @@ struct Archiver<'a> {
     stored: Lsn,
     /// The LSN up to which the log was read.
     read: Lsn,
-    /// All writes acknowledged before the timestamp are at or below the LSN.
+    /// An LSN and a time: all writes that were acknowledged before that time are at or below the LSN.
     bound: Option<(Lsn, UnixMillis)>,
     /// Pairs of an LSN that has been read, and the time before which it covers all acknowledged writes. They advance the
     /// restorable time once archived.
@@ -107,7 +107,8 @@ impl<'a> Archiver<'a> {
         let now = UnixMillis::now();
         let (after, until) = match goes_on {
             Some(end) => end,
-            // The time up to which this LSN covers acknowledged writes is not known yet.
+            // A new backup chain starts at the volume's durable LSN. The time up to which that covers acknowledged writes is not
+            // known yet.
             None => (source.complete().await?.vdl, UnixMillis(0)),
         };
         let header = RedoHeader {
@@ -176,13 +177,13 @@ impl<'a> Archiver<'a> {
     async fn store_file(&self, file: &ArchivedFile, from: &Waiting) -> Result<(), TransferError> {
         let name = format!("{}/{:08}.log", file.folder, file.number);
         match self.archive.store_scratch(&name.parse()?, &from.file).await {
-            // If the object exists, an earlier reply was lost: only this run uses the name.
+            // If the object exists, the reply to an earlier upload was lost: no other archiver uses the name.
             Ok(_) | Err(ArchiveError::AlreadyThere { .. }) => Ok(()),
             Err(e) => Err(e.into()),
         }
     }
 
-    /// Applies `change` to the record in the catalog. Fails once this run has been superseded.
+    /// Applies `change` to the backup's record in the catalog. Fails once this archiver has been superseded.
     async fn tell(
         &mut self,
         change: impl Fn(&ClusterBackup) -> Option<ClusterBackup>,

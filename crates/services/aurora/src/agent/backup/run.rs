@@ -97,7 +97,7 @@ async fn attempt(host: Arc<AuroraHost>, resource_id: String, number: u32) {
     end(host, resource_id, number, &error.to_string()).await;
 }
 
-/// Notes that this run's attempt is over, unless it was superseded.
+/// Marks this agent's archiving attempt as failed, unless it was superseded.
 async fn end(host: Arc<AuroraHost>, resource_id: String, number: u32, why: &str) {
     let run = RunOf {
         number,

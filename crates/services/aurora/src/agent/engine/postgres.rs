@@ -258,7 +258,8 @@ impl SharingServer for RunningPostgres {
     }
 }
 
-/// Has queries keep their temporary files beside the mount. A node of an earlier release would not make the link's target.
+/// Keeps queries' temporary files on the local disk, by a symlink out of the volume. Skipped for older volume formats: a node of an
+/// earlier release would not create the link's target.
 fn keep_temporary_files_local(member: &Member, assignment: &Assignment) -> Result<(), StepError> {
     member
         .host

@@ -171,7 +171,7 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Whether a writer has logged a statement that no reader can replay, since the last call.
     async fn has_logged_unrepeatable(&self) -> Result<bool, EngineError>;
 
-    /// Has a writer remove the logs that no follower needs. A cluster's backups are its volume's.
+    /// Makes a writer purge the binlogs that no follower needs. Backups need none, because they are taken from the volume.
     async fn keep_logs(&self) -> Result<(), EngineError>;
 
     /// Makes a writable server apply the settings that users configured through stored procedures.

@@ -49,7 +49,7 @@ impl<'a> LogToApply<'a> {
         })
     }
 
-    /// The log up to an LSN, for a target that has no protection groups.
+    /// The archived log up to an LSN, for a destination without protection groups, such as a trial restore's scratch file.
     pub(in crate::agent) fn up_to(volume: VolumeId, to: Lsn, runs: &'a [LogRun]) -> LogToApply<'a> {
         LogToApply {
             volume,
@@ -207,7 +207,7 @@ mod tests {
         }
     }
 
-    /// A file with a record and a timestamp for each LSN, at ten times its number.
+    /// A test log file with one record and one timestamp for each LSN. The timestamp is ten times the LSN.
     fn file(volume: &str, after: u64, end: u64) -> ScratchFile {
         let header = RedoHeader {
             compresses: true,

@@ -42,7 +42,8 @@ impl Filling<'_> {
         Ok(attempt.number <= FORKS_MAX && may_share(&source.0, others))
     }
 
-    /// Replaces the segments that an earlier attempt meant to fork with empty ones.
+    /// Falls back from a copy-on-write clone to a full copy: replaces the segments that an earlier attempt meant to fork with empty
+    /// ones.
     pub(super) async fn place_copies(&self) -> Result<(), TransferError> {
         let catalog = &self.host.base.catalog;
         loop {
@@ -169,7 +170,7 @@ impl Filling<'_> {
     }
 }
 
-/// How many of the segments that are placed are made, and how many there are.
+/// How many of a volume's placed segments have been created, and their total.
 fn progress(volume: &Volume) -> (u64, u64) {
     let mut made = 0;
     let mut all = 0;

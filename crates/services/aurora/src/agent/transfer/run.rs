@@ -54,7 +54,7 @@ pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
     }
 }
 
-/// Creates an empty folder for temporary transfer files, discarding those of an earlier run.
+/// Creates an empty folder for temporary transfer files, discarding those from before the agent restarted.
 fn clear(host: &AuroraHost) {
     let folder = &host.config.transfers;
     let cleared = match std::fs::remove_dir_all(folder) {
@@ -166,7 +166,7 @@ impl AuroraHost {
         }
     }
 
-    /// Records a failure, retrying without limit: no other node can know that this run has stopped.
+    /// Records a snapshot's or restore's failure, retrying without limit: no other node can know that this attempt has stopped.
     async fn tell_failure(&self, subject: &Subject, run: RunOf, why: &TransferError) {
         while let Err(e) = self.note_failure(subject, run, why).await {
             tracing::debug!(error = %e, "a failure cannot be recorded yet");

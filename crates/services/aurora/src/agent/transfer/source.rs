@@ -113,7 +113,8 @@ impl AuroraHost {
         let late = |_| TransferError::Late("too few segments of the volume answer");
         let volume_open = Arc::new(opened.map_err(late)??);
         let told = volume_open.clone();
-        // Follow layout changes, but not new groups: their segments have promised no epoch, and this attempt may be superseded.
+        // Follow layout changes, but not new protection groups: no epoch has fenced their segments yet, and this attempt may be
+        // superseded.
         let following = self.follow(volume, move |layout| {
             if layout.groups.len() == groups {
                 told.set_layout(layout);

@@ -24,7 +24,7 @@ use crate::controller::volume::plan_volume;
 use crate::controller::{AuroraConfig, World};
 
 pub(super) const REPLACE_AFTER_MS: u64 = 60_000;
-/// How long a node is silent whose session has just ended.
+/// How long a node has been silent when its session expires.
 const SESSION_MS: u64 = 2_000;
 const NODES: [&str; 4] = [
     "us-east-1a-1",
@@ -38,7 +38,8 @@ pub(super) struct Region {
     pub(super) catalog: Catalog,
     /// Nodes without a session, and since when.
     pub(super) away: BTreeMap<NodeId, Duration>,
-    /// How long these nodes have been silent with a session that lasts; none where the leader has not heard of them.
+    /// The nodes that are silent but still have a session, each with the duration; none if the catalog's leader has never heard
+    /// from it.
     pub(super) silent: BTreeMap<NodeId, Option<u64>>,
     /// Members whose engine ended for good at an epoch.
     pub(super) gave_up: BTreeMap<String, Epoch>,

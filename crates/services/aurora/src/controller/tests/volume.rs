@@ -45,7 +45,7 @@ async fn a_replacement_is_finished_when_it_is_filled() {
     let mut region = Region::running(0).await;
     let stored = region.volume().await;
     let mut record = stored.record.clone();
-    // As placed while a-2 was away: both of the zone's segments on a-1.
+    // Put both of the zone's segments on a-1, as if they were placed while a-2 was down.
     for place in &mut record.groups[0].sets[0] {
         if place.node == node("a-2") {
             place.node = node("a-1");
@@ -74,7 +74,7 @@ async fn a_replacement_is_finished_when_it_is_filled() {
     );
 }
 
-/// Gives the volume all but one of so many groups, and has the controller add the last one.
+/// Grows the volume to one protection group fewer than `groups`, and lets the controller add the last one.
 async fn grow_to(region: &Region, groups: u32, volume_format: u32) -> Option<GroupIndex> {
     let stored = region.volume().await;
     let mut record = stored.record.clone();

@@ -64,7 +64,7 @@ impl Walk {
             Act::Agent(n) => self.agent(MEMBERS[*n]).await,
             Act::Lose(n) => {
                 self.region.lose(NODES[*n], 0);
-                // The lease ends the engine; a writer's mount is not made again at its epoch.
+                // A lost node's lease expires, which stops its engine. A writer never remounts at the same epoch, so it gives up.
                 let lost = node(NODES[*n]);
                 let writer = cluster.writer_member().and_then(|m| m.node.as_ref());
                 if writer == Some(&lost) {

@@ -60,7 +60,7 @@ impl AgentHost {
                 Some(Gone::Silent) => DOWN_AFTER_MS,
                 None => return Ok(BUSY_MAX_MS),
             },
-            // Keep a timeout that is already short: probing a silent node again would delay noticing the election.
+            // Keep a down-after timeout that is already short: probing a silent node again would delay noticing the election.
             already_short => already_short,
         };
         if master.failing_over

@@ -106,9 +106,9 @@ struct MonitoredCache {
 }
 
 impl MonitoredCache {
-    /// Whether the Sentinel has finished an election of its own that the catalog already covers, and must monitor afresh. Until
-    /// then it keeps trying to publish the result on the engine. This also lets the record win if it names another primary at the
-    /// same epoch.
+    /// Whether the Sentinel's own finished election is already covered by the catalog, so that it must monitor the cache afresh.
+    /// Until then it keeps trying to publish the result on the engine. This also lets the catalog win if it names another primary
+    /// at the same epoch.
     fn is_overtaken(&self, master: &WatchedMaster, wanted: &Wanted) -> bool {
         let epoch = master.config_epoch;
         !master.failing_over && epoch > self.elected && epoch <= wanted.elected
@@ -218,7 +218,7 @@ impl SentinelSupervisor {
             .iter()
             .filter(|master| self.watching.contains_key(&master.name));
         let watched = watched.filter_map(|master| Some((master, wanted.get(&master.name)?)));
-        // A Sentinel that was just told of a successor has no election to prepare.
+        // Skip the caches for which the Sentinel was just given a newer primary: they have no election to prepare.
         let watched = watched.filter(|(master, wanted)| master.config_epoch >= wanted.elected);
         try_join_all(watched.map(|(master, wanted)| {
             self.host

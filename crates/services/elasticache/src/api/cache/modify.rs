@@ -78,7 +78,7 @@ pub(crate) async fn change_version(
         return Ok(());
     }
     if asked.is_none() && becomes.is_none() {
-        // The pending change is taken back.
+        // The request keeps the current engine and version, which cancels a pending change of them.
         pending.engine = None;
         pending.engine_version = None;
         pending.version_asked = None;

@@ -113,7 +113,7 @@ fn usage_limit(
     Ok(Some(limit).filter(|limit| *limit != UsageLimit::default()))
 }
 
-/// The hour that begins at `DailySnapshotTime`.
+/// The one-hour snapshot window that begins at `DailySnapshotTime`.
 fn snapshot_window(time: &str) -> Result<String> {
     let part = |text: &str, below: u8| {
         let is_digits = text.len() == 2 && text.bytes().all(|byte| byte.is_ascii_digit());

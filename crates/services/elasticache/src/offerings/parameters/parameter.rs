@@ -103,7 +103,7 @@ pub enum ParameterKind {
     Letters(&'static str),
     /// Commands, each followed by the word `blocked`.
     Blocked,
-    /// Text that only the product writes.
+    /// A value that only Quorate sets; users cannot.
     Owned,
 }
 

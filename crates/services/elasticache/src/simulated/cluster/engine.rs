@@ -7,7 +7,7 @@ use crate::simulated::data::{Data, MEMBERS, number};
 
 /// The number of 100 ms simulation steps without gossip after which an engine suspects another.
 const SILENCE_MAX: u64 = 15;
-/// Steps for which a primary that has started serves nobody: others may have replaced it.
+/// The number of simulation steps for which a restarted primary refuses clients, since another may have replaced it.
 const REJOIN: u64 = 20;
 
 /// An engine's latest gossip about another one.

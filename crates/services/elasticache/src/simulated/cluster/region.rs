@@ -21,7 +21,7 @@ use crate::simulated::host::{Fault, Host};
 use crate::simulated::world::{LEASE, Ledger, Ran, STEP_MS, World, play};
 
 const SHARD: ShardNumber = ShardNumber(1);
-/// Most steps between two polls of an agent.
+/// The most simulation steps between two polls of an agent.
 const POLL_MAX: u64 = 4;
 
 /// A safety rule that the agents deliberately break, to show that the simulation detects it.
@@ -78,7 +78,7 @@ impl Region {
         }];
         shard.elected = 1;
         let agent = Agent {
-            // As after a crash of all: the first that leads may have lost something before, and nobody has more.
+            // Start as after a crash of all members: the first primary may have lost earlier writes, but no member has more.
             formed: true,
             seen: topology.clone(),
             ..Agent::default()

@@ -18,18 +18,18 @@ use crate::simulated::host::Fault;
 use crate::simulated::world::{LEASE, Ledger, Ran, STEP_MS, World, play};
 
 pub(super) const SHARD: ShardNumber = ShardNumber(1);
-/// Most steps between two polls of an agent.
+/// The most simulation steps between two polls of an agent.
 const POLL_MAX: u64 = 5;
-/// How long a primary takes to restart, and be replaced.
+/// The number of simulation steps that a primary needs to restart and be replaced.
 const QUIET: u64 = 50;
 
 /// A safety rule that the agents deliberately break, to show that the simulation detects it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::simulated) enum Broken {
     Nothing,
-    /// A primary starts without waiting for an election.
+    /// Injected bug: a primary starts without waiting for an election.
     StartsAtOnce,
-    /// A replica may be promoted before it has copied a primary.
+    /// Injected bug: a replica may be promoted before it has synced from a primary.
     PromotesAnybody,
 }
 
@@ -125,7 +125,8 @@ impl Region {
                 && (leads || follows)
                 && self.ledger.confirmed.iter().all(has)
         };
-        // A Sentinel that is cut off while a replica comes does not know it, and may elect another one later.
+        // Fail the primary only while all hosts are reachable: a cut-off Sentinel may not know a new replica, and may later elect
+        // another one.
         let is_primary = self.shard().primary == Some(MemberNumber(number(member)));
         let is_guarded = !is_primary || reached.into_iter().all(|reached| reached);
         if !reached[member] || !is_guarded || !others.into_iter().any(keeps) {
@@ -163,7 +164,7 @@ impl Region {
         self.silence(member);
     }
 
-    /// Counts a change of primary that nobody had to be elected for, once the record has it.
+    /// Counts a change of primary that happened without an election, if the catalog record shows it.
     pub(super) fn note_unelected(&mut self, to: MemberNumber) {
         if self.shard().primary == Some(to) {
             self.ledger.unelected += 1;

@@ -14,9 +14,9 @@ const FAILOVER_TIMEOUT: u64 = 20;
 /// The maximum jitter of a Sentinel's retry.
 const DESYNC_MAX: u64 = 10;
 const INFO_PERIOD: u64 = 10;
-/// A replica that is to be promoted has answered within five pings.
+/// A replica is promotable only if it has answered within this many simulation steps, which is five pings.
 const FRESH: u64 = 20;
-/// How long a server may contradict a Sentinel before that one tells it whom to follow.
+/// How many simulation steps a server may follow the wrong primary before a Sentinel reconfigures it.
 const CONTRADICTION_MAX: u64 = FAILOVER_TIMEOUT;
 /// A replica without a link for ten times `DOWN_AFTER` before its primary was gone is not promoted.
 const UNLINKED_MAX: u64 = 10 * DOWN_AFTER;
@@ -178,7 +178,8 @@ impl Watch {
             self.replicas[self.primary] = true;
             self.replicas[primary] = false;
             self.primary = primary;
-            // It forgets what the servers said, as `sentinelResetMasterAndChangeAddress` does, and asks them at once.
+            // The Sentinel forgets the servers' states, as `sentinelResetMasterAndChangeAddress` does, and queries them again at
+            // once.
             self.known = [Known {
                 heard: now,
                 follows_since: now,

@@ -70,7 +70,7 @@ async fn a_forwarded_call_needs_its_action_on_every_resource() {
 
 #[tokio::test]
 async fn a_limited_key_reaches_only_what_its_options_name() {
-    // The columns are: read-only; RDS; RDS read-only; one table; one table read-only.
+    // Each column is a kind of limited key, and 1 means allowed: read-only; RDS; RDS read-only; one table; one table read-only.
     let cases = [
         ("rds:DescribeDBInstances", None, [1, 1, 1, 0, 0]),
         ("rds:DeleteDBInstance", None, [0, 1, 0, 0, 0]),

@@ -126,7 +126,7 @@ impl Task {
         Ok(None)
     }
 
-    /// Does this side's work for the current stage. Returns any problem that users should see.
+    /// Does the blue or green side's work for the deployment's current stage. Returns any problem that users should see.
     async fn step(&self) -> Result<Option<String>, StepError> {
         let Some(mut pair) = self.pair()? else {
             return Ok(None);

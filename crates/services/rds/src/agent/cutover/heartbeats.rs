@@ -46,7 +46,7 @@ impl Heartbeats {
         Ok(self.pending.is_empty())
     }
 
-    /// Whether the secondary has applied something in this supervision round, or has everything.
+    /// Whether the secondary has applied more log since the previous poll, or has caught up with the primary.
     pub(super) fn has_progressed(&self) -> bool {
         self.has_moved || self.pending.is_empty()
     }

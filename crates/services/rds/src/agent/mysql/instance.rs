@@ -99,7 +99,7 @@ impl Member {
         Ok(engine)
     }
 
-    /// The server's role in semi-synchronous replication.
+    /// This MySQL server's role in semi-synchronous replication.
     fn pair(&self, assignment: &Assignment, start: &Start) -> Result<Pair, EngineError> {
         let instance = assignment.instance();
         let topology = &instance.topology;
@@ -122,7 +122,7 @@ impl Member {
         server_id(&format!("{}/{node}/{epoch}", self.resource_id))
     }
 
-    /// Creates the accounts and the first database of a new instance. Can be run again.
+    /// Creates the SQL accounts and the first database of a new instance. It is idempotent.
     pub(super) async fn make_mysql_accounts(
         &self,
         assignment: &Assignment,
@@ -131,7 +131,7 @@ impl Member {
         Ok(bootstrap(server, &first_accounts(assignment)?).await?)
     }
 
-    /// The rest of a supervision round of a primary: parameters and credentials as asked.
+    /// The MySQL-specific part of a primary's supervision pass, such as applying the requested parameters and credentials.
     pub(super) async fn keep_mysql(
         &mut self,
         assignment: &Assignment,

@@ -53,7 +53,7 @@ pub(crate) struct Mirroring {
 /// The task that keeps a standby's mirror of its primary's binlog up to date. It ends when this is dropped.
 struct Pull {
     primary: Primary,
-    /// Whether the task's first supervision round has finished, successfully or not.
+    /// Whether the task's first attempt to fetch the primary's binlog has finished, successfully or not.
     has_tried: Arc<AtomicBool>,
     stop: DropGuard,
     task: JoinHandle<LogMirror>,
@@ -164,7 +164,8 @@ impl Member {
         let replaced = mirror.replace_log_of(server).await;
         self.kill_engine().await;
         replaced?;
-        // Number new binlog files apart from the old primary's: a client may have read into a file that only the old primary has.
+        // Give new binlog files other numbers than the old primary's: a client's position may be in a file that only the old
+        // primary has.
         let epoch = assignment.instance().topology.epoch;
         let zone = self.host.config.node.zone();
         number_log_apart(server.paths(), epoch, &zone)?;

@@ -83,7 +83,7 @@ impl Member {
         }
     }
 
-    /// The name of the follower that an initial snapshot (seed) is for: a read replica, or one incarnation of a standby.
+    /// The name under which this member's initial snapshot is recorded: a standby's copy name, or a read replica's resource id.
     fn seeded(&self, assignment: &Assignment) -> String {
         let copy = assignment.instance().copy_name(&self.host.config.node);
         copy.filter(|_| assignment.instance().source.is_none())

@@ -64,7 +64,8 @@ impl Tries {
 }
 
 impl Member {
-    /// The progress of the fresh copy from this upstream and epoch (lineage). A copy from another one is discarded.
+    /// The progress of the background base backup that will replace this follower's data. One from another upstream or epoch than
+    /// `lineage` is discarded.
     pub(crate) async fn fresh_copy(
         &mut self,
         lineage: Option<&Lineage>,

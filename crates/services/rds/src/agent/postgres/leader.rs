@@ -178,7 +178,7 @@ impl Member {
         }
         match &self.data.told_at {
             Some(told_at) => end_writes_before(admin, told_at).await?,
-            // Short writes may end by themselves before the next supervision round.
+            // Only note the time for now: short write transactions may end by themselves before the next poll.
             None => self.data.told_at = Some(server_time(admin).await?),
         }
         Ok(())

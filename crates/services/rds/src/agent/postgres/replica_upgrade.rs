@@ -39,7 +39,7 @@ impl Member {
         };
         match self.fresh_copy(Some(&source.lineage)).await {
             Ok(FreshCopy::Whole) => {
-                // Its data counts until the transaction commits, and nobody needs it afterwards.
+                // The old data stays valid until the upgrade's catalog transaction commits, and is not needed afterwards.
                 self.end_engine(StopMode::Fast).await;
                 self.declare_replica_upgraded(assignment, &source).await?;
                 return Ok(Progress::Done);

@@ -26,7 +26,7 @@ pub(super) struct PostgresSource {
     upstream: Upstream,
     /// The primary's data folder, whose size is reported.
     data: PathBuf,
-    /// The pipe that the copy goes through, with its end for reading; none where it goes into a file first.
+    /// The pipe through which the base backup streams, with its read end; none if the backup is staged in a file.
     pipe: Option<(BackupPipe, File)>,
 }
 

@@ -1,4 +1,4 @@
-//! `DescribeBlueGreenDeployments`, and the shape of a deployment.
+//! `DescribeBlueGreenDeployments`, and a deployment's XML element.
 
 use quorate_wire::page::PageRequest;
 use quorate_wire::tags::tag_list;

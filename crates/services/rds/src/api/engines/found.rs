@@ -174,7 +174,7 @@ impl Engines {
             .or_else(|| version_asked(resolved, asked))
     }
 
-    /// An engine's versions, and the asked one if it has a substitute.
+    /// An engine's installed versions, plus the requested version if an installed one can substitute for it.
     pub(crate) fn offered<'a>(
         &'a self,
         engine: ApiEngine,
@@ -192,7 +192,7 @@ impl Engines {
         substituted.unwrap_or_else(|| family.to_owned())
     }
 
-    /// The newest version that a request means, of those that suit best.
+    /// The best installed version that matches the requested one; the newest among equally suitable ones.
     fn preferred(&self, engine: ApiEngine, asked: Option<&str>) -> Option<&str> {
         let is_match = |version: &str| asked.is_none_or(|asked| matches_version(version, asked));
         let all = self.versions.iter();

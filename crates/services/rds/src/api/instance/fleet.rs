@@ -153,7 +153,7 @@ impl Fleet {
         of_instances.chain(of_clusters)
     }
 
-    /// The Aurora clusters that are read replicas of an instance.
+    /// The identifiers of the Aurora clusters that are read replicas of an instance.
     pub(crate) fn clusters_following<'f>(
         &'f self,
         instance: &'f Instance,

@@ -1,5 +1,5 @@
-//! `RebootDBInstance`, `StopDBInstance`, `StartDBInstance`, `PromoteReadReplica`: orders, each a status and an
-//! intent that the controller carries out.
+//! `RebootDBInstance`, `StopDBInstance`, `StartDBInstance` and `PromoteReadReplica`. Each records a status and a request, which the
+//! controller carries out.
 
 use quorate_control::{Stored, Txn, retry};
 use quorate_wire::members::Holder;

@@ -1,7 +1,7 @@
 //! The plan for a modification: which settings change at once, and which wait.
 //!
-//! Pure. Settings that AWS changes at once take effect with the answer. The others go to `pending`, and the
-//! controller carries them out, at once or in the maintenance window.
+//! Pure. Settings that AWS changes at once take effect with the response. The others go to `pending`, and the controller applies
+//! them, at once or in the maintenance window.
 
 use quorate_control::{EndpointAddress, Stored};
 use quorate_wire::members::Holder;

@@ -79,7 +79,7 @@ pub static OTHERS: [Table; 14] = [
     ], &[&[
         acted(&["DBInstanceIdentifier"], "I"), acted(&["DBClusterIdentifier"], "C"), acted(&["ResourceArn"], "AZ"),
         recorded(&["FeatureName", "RoleArn"], "IC"), recorded(&["KmsKeyId", "Mode"], "A"),
-        // Nothing restarts, and the native fields are Oracle's and SQL Server's.
+        // These have no effect: an activity stream restarts nothing, and native audit fields exist only in Oracle and SQL Server.
         moot(&["ApplyImmediately"], "AZ"), moot(&["EngineNativeAuditFieldsIncluded"], "A"),
     ]]),
     Table::new("proxies", &[

@@ -17,7 +17,7 @@ pub(crate) trait GroupKind: Record {
     const NAME: &'static str;
     /// The field with its ARN.
     const ARN: &'static str;
-    /// As in ARNs.
+    /// The resource type in this kind of group's ARNs.
     const IN_ARN: &'static str;
     /// The text that follows `parameter group family` in messages.
     const OF: &'static str;

@@ -26,7 +26,7 @@ pub(super) struct FamilySpecs {
     pub(super) specs: BTreeMap<String, ParameterSpec>,
     /// The zones whose hosts lack a library.
     pub(super) missing_libraries: BTreeMap<String, BTreeSet<ZoneName>>,
-    /// Whether every node leaves out a parameter that is marked as ignored.
+    /// Whether all nodes run a release that omits parameters marked as ignored from an engine's configuration.
     pub(super) can_ignore: bool,
 }
 

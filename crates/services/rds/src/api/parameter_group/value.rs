@@ -68,7 +68,7 @@ fn is_text(spec: &ParameterSpec, value: &str) -> bool {
     }
 }
 
-/// Whether two values mean the same: case does not count, and a switch has several words.
+/// Whether two parameter values are equal, ignoring case and the spelling of booleans (`on`, `true`, `1`).
 pub(super) fn is_same(one: &str, other: &str) -> bool {
     let plain = |value: &str| match value.to_ascii_lowercase().as_str() {
         "on" | "true" => String::from("1"),

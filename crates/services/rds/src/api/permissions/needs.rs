@@ -150,7 +150,7 @@ impl Gathered<'_> {
         if arn.region != self.context.region.name {
             self.own.push(match lookup {
                 Lookup::Data => need.in_resource_region().via("rds").looked_up(lookup),
-                // Replication must stop also when its source's region is lost, so the tags are those that it last sent.
+                // Use the cached tags of the source: stopping replication must be possible even if the source's region is lost.
                 Lookup::Resource => {
                     let followed = view.find(|it: &Following| {
                         it.region == arn.region && kind_and_id(&arn) == Some((Kind::Db, &it.name))

@@ -77,7 +77,7 @@ impl Scene {
         self.world.catalog.commit(self.edit(edit)).await.unwrap();
     }
 
-    /// The stage after one decision; none if the deployment is gone.
+    /// Runs the blue/green controller once, and returns the deployment's stage; none if the deployment is gone.
     async fn decide(&self, now: UnixMillis) -> Option<Stage> {
         let catalog = &self.world.catalog;
         let decided = DeploymentController::new(owner()).decide(catalog.view(), &self.pair()?, now);

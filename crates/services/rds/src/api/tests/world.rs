@@ -182,7 +182,7 @@ impl World {
         World::over(catalog)
     }
 
-    /// The service over a catalog as it is.
+    /// Creates the test fixture on an existing catalog.
     pub(crate) fn over(catalog: Catalog) -> World {
         let nodes = Arc::new(NodeFolders(tempfile::tempdir().unwrap()));
         let region = RdsRegion {

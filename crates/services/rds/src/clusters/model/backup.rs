@@ -18,7 +18,7 @@ pub struct ClusterBackup {
     pub archiver: Option<Attempt>,
     /// Stretches of the log, oldest first. Between two of them something is missing.
     pub chains: Vec<LogChain>,
-    /// Folders of the archive that nobody needs any more.
+    /// Archive folders that are no longer needed, and await deletion.
     pub going: BTreeSet<String>,
     /// Its trial restores.
     #[serde(default, skip_serializing_if = "ClusterTrials::is_none")]

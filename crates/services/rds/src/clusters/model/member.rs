@@ -52,7 +52,7 @@ pub struct ClusterMember {
     pub following: Option<Epoch>,
     /// Incremented to make the node discard the member's local state and rebuild it.
     pub incarnation: u32,
-    /// When the controller placed it, or its state last changed.
+    /// When the controller placed the member on a node, or its state last changed.
     pub since: UnixMillis,
     /// The port of its own endpoint, for the life of the member.
     #[serde(rename = "endpoint_port")]

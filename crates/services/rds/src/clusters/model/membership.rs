@@ -55,7 +55,7 @@ pub struct Rebuild {
     pub resource_id: String,
     /// The primary's region.
     pub source: RegionName,
-    /// The primary's history.
+    /// The primary cluster's history of writes, identified by the creation or failover that began it.
     pub history: Lineage,
     /// When it began.
     pub since: UnixMillis,

@@ -77,7 +77,7 @@ pub struct SegmentReport {
     /// Whether it keeps no pages, because another segment on its node does.
     #[serde(default)]
     pub log_only: bool,
-    /// How it is.
+    /// The segment's health.
     pub health: SegmentHealth,
     /// How far a copy from its peers has come, while one is made.
     pub repair: Option<Progress>,

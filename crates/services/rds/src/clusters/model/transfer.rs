@@ -14,12 +14,11 @@ pub struct Attempt {
     pub node: NodeId,
     /// When it began, or failed.
     pub since: UnixMillis,
-    /// The epoch at which the agent opens the volume that is read, where no writer is at work on it: handed out to this
-    /// attempt alone.
+    /// The epoch at which the agent opens the source volume, if that has no writer. No other attempt gets this epoch.
     pub reading_epoch: Option<Epoch>,
-    /// The epoch at which the agent opens the volume that is filled, in a restore: handed out to this attempt alone.
+    /// The epoch at which the agent opens a restore's target volume. No other attempt gets this epoch.
     pub filling_epoch: Option<Epoch>,
-    /// The run of the agent that claimed it. Another run, after a restart, does not go on with it.
+    /// The id of the agent process that claimed the attempt. A restarted agent has another id, and does not resume the attempt.
     pub run: Option<u64>,
     /// Why it failed, once it has.
     pub failure: Option<String>,
@@ -27,12 +26,12 @@ pub struct Attempt {
     pub percent: u8,
 }
 
-/// Identifies an attempt and the agent run that owns it. A later attempt may supersede it at any time.
+/// Identifies an attempt to copy a volume's data, and the agent process that owns it. A later attempt may supersede it at any time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RunOf {
     /// The attempt.
     pub number: u32,
-    /// The id of the agent's run, which changes when its node restarts.
+    /// The id of the agent process, which changes when its node restarts.
     pub run: u64,
 }
 
@@ -43,7 +42,7 @@ impl Attempt {
         self.failure.is_none()
     }
 
-    /// Whether the attempt still belongs to this run of the agent.
+    /// Whether the attempt still belongs to this agent process.
     #[must_use]
     pub fn is_of(&self, run: RunOf) -> bool {
         self.is_open() && self.number == run.number && self.run == Some(run.run)
@@ -59,7 +58,7 @@ impl Attempt {
         }
     }
 
-    /// The attempt as claimed by this run of the agent. It is marked as failed if an earlier run had claimed it.
+    /// The attempt as claimed by the agent process with the id `run`. It is marked as failed if an earlier process had claimed it.
     #[must_use]
     pub fn taken_on(&self, run: u64, now: UnixMillis) -> Attempt {
         match self.run {

@@ -24,7 +24,8 @@ pub fn archiver_attempt(
     })
 }
 
-/// Starts a log chain with this file. None if the run was superseded, or a chain is already open.
+/// Starts a new gapless range (chain) of archived log with this file. None if this archiver was superseded, or a chain is still
+/// open.
 #[must_use]
 pub fn log_begun(
     backup: &ClusterBackup,
@@ -35,7 +36,7 @@ pub fn log_begun(
     changed(backup, run, |chains| begin_chain(chains, file, now))
 }
 
-/// Appends a file to the open log chain. None if the run was superseded, or the file does not follow the last one.
+/// Appends a file to the cluster's archived log. None if this archiver was superseded, or the file does not follow the last one.
 #[must_use]
 pub fn log_archived(
     backup: &ClusterBackup,
@@ -45,13 +46,14 @@ pub fn log_archived(
     changed(backup, run, |chains| add_file(chains, file))
 }
 
-/// Records that all writes before this time are archived. None if the run was superseded.
+/// Records that all writes before this time are archived. None if this archiver was superseded.
 #[must_use]
 pub fn log_idle(backup: &ClusterBackup, run: RunOf, until: UnixMillis) -> Option<ClusterBackup> {
     changed(backup, run, |chains| stand_idle(chains, until))
 }
 
-/// Ends the chain, because the next part of the log is no longer available. None if the run was superseded.
+/// Ends the current gapless range (chain) of archived log, because the next part of the log is no longer available. None if this
+/// archiver was superseded.
 #[must_use]
 pub fn log_ended(backup: &ClusterBackup, run: RunOf, why: &str) -> Option<ClusterBackup> {
     changed(backup, run, |chains| end_chain(chains, why))

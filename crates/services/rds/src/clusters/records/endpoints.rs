@@ -177,7 +177,7 @@ pub fn endpoints(id: &str, cluster: &Cluster) -> BTreeMap<String, Endpoint> {
             direct,
         }
     };
-    // The gateways of the primary's region take care of cancel requests.
+    // On a secondary, the global writer endpoint passes bytes through: the primary region's gateways handle cancel requests.
     let abroad = cluster
         .global
         .iter()

@@ -27,7 +27,7 @@ pub fn snapshot_attempt(
     })
 }
 
-/// Marks a snapshot as taken. None if this run of the agent was superseded.
+/// Marks a snapshot as taken. None if this agent's attempt was superseded.
 #[must_use]
 pub fn snapshot_taken(
     snapshot: &ClusterSnapshot,
@@ -67,7 +67,7 @@ pub fn restore_attempt(
     })
 }
 
-/// Marks a cluster's volume as restored, so that a writer may open it. None if this run of the agent was superseded.
+/// Marks a cluster's volume as restored, so that a writer may open it. None if this agent's attempt was superseded.
 #[must_use]
 pub fn restored(cluster: &Cluster, run: RunOf) -> Option<Cluster> {
     let restore = cluster.restore.as_ref()?;
@@ -90,7 +90,8 @@ pub(super) fn open_attempt<'a>(attempt: Option<&'a Attempt>, node: &NodeId) -> O
     attempt.filter(|attempt| attempt.is_open() && attempt.node == *node)
 }
 
-/// The record of an attempt whose run has made this progress. None when it is not this run's, or says so already.
+/// Records the progress of an attempt to copy a volume. None if this agent no longer owns the attempt, or the percentage has not
+/// risen.
 #[must_use]
 pub fn attempt_progress(attempt: &Attempt, run: RunOf, percent: u8) -> Option<Attempt> {
     (attempt.is_of(run) && attempt.percent < percent).then(|| Attempt {
@@ -99,7 +100,7 @@ pub fn attempt_progress(attempt: &Attempt, run: RunOf, percent: u8) -> Option<At
     })
 }
 
-/// The record of an attempt whose run has failed. None when it is not this run's.
+/// Marks an attempt to copy a volume as failed. None if this agent no longer owns the attempt.
 #[must_use]
 pub fn attempt_failed(
     attempt: &Attempt,

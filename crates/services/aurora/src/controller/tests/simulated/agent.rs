@@ -22,7 +22,7 @@ pub(super) struct Agent {
     pub(super) gave_up: Option<Epoch>,
     /// The last epoch that its disk says it has opened.
     pub(super) opened: Option<Epoch>,
-    /// Whether its mount shows the files of a reader that follows the volume.
+    /// Whether the member's mount is a reader's that can switch to newer views of the volume.
     follows: bool,
     /// The number of writes that the member's engine has.
     rows: u64,

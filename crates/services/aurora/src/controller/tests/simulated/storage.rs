@@ -12,19 +12,19 @@ pub(super) enum Breach {
     Lost,
     /// An engine took a write into a reader's overlay.
     NotDurable,
-    /// The writer's endpoint leads to a member that has not opened the present epoch.
+    /// The writer's endpoint routes to a member that has not opened the volume at the current epoch.
     Misled,
     Stuck(String),
 }
 
-/// A rule that agents break on purpose, to show that the checks see it.
+/// A bug that is injected into the simulated agents, to show that the checks detect it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Broken {
-    /// Opening an epoch without claiming it in the catalog.
+    /// Injected bug: an agent opens the volume at an epoch without claiming that epoch in the catalog.
     Claim,
-    /// Promoting a reader without the rest of the log.
+    /// Injected bug: a reader is promoted without replaying the rest of the log.
     Tail,
-    /// Promoting a reader without fencing the old writer at the volume's segments.
+    /// Injected bug: a reader is promoted without fencing the old writer at the volume's segments.
     Seal,
 }
 

@@ -31,7 +31,7 @@ struct Simulation {
     region: Region,
     storage: Storage,
     agents: Vec<Agent>,
-    /// Nodes without processes. Others that are away are only silent to the leader.
+    /// The nodes whose processes were killed. Other absent nodes still run, but the catalog's leader does not hear from them.
     dead: BTreeSet<NodeId>,
     /// A controller's transaction that is planned but not yet committed.
     plan: Option<Plan>,
@@ -190,7 +190,7 @@ impl Simulation {
             1 => agents
                 .filter(|agent| agent.mount != MountFacts::None)
                 .for_each(|agent| agent.mount = MountFacts::Ended),
-            // The node's host is replaced before the leader notices.
+            // The node's host is replaced, which loses its disk, before the catalog's leader notices.
             2 => agents.for_each(|agent| {
                 agent.opened = None;
                 agent.kill();

@@ -1,4 +1,4 @@
-//! `FailoverDBCluster`, `StopDBCluster`, `StartDBCluster`, `RebootDBCluster`: orders, each a status and an intent that the
+//! `FailoverDBCluster`, `StopDBCluster`, `StartDBCluster` and `RebootDBCluster`. Each records a status and a request, which the
 //! controller carries out.
 
 use quorate_control::Stored;
