@@ -3,7 +3,7 @@
 /// An MVCC snapshot, with 32-bit transaction ids as the WAL has them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Seen {
-    /// The first transaction that had not ended.
+    /// The snapshot's `xmax`: no transaction from this id on had ended when the snapshot was taken.
     limit: u32,
     /// The transactions below `limit` that were still running.
     running: Vec<u32>,

@@ -24,7 +24,7 @@ const WAIT_EVERY: Duration = Duration::from_millis(250);
 /// The minimum and maximum backoff after a failed step.
 const RETRY_MIN: Duration = Duration::from_millis(100);
 const RETRY_MAX: Duration = Duration::from_secs(5);
-/// The longest interval between scans for members that have no driver yet.
+/// The longest interval between scans for databases and caches that are placed on this node, but have no reconcile task yet.
 const GATHER_EVERY: Duration = Duration::from_secs(2);
 /// The retry delay after a failed registration.
 const REGISTER_AGAIN: Duration = Duration::from_millis(300);

@@ -61,7 +61,7 @@ impl Lineage {
         self.writers.get(&COUNTER).map_or(0, |count| count.round)
     }
 
-    /// Increments the lineage's write counter.
+    /// Counts one more write in this item version's Paxos history.
     pub fn count_write(&mut self) {
         self.writers.entry(COUNTER).or_default().round += 1;
     }

@@ -102,7 +102,7 @@ fn row(
     }
 }
 
-/// One node's Sentinels.
+/// Builds the status row of one node's Redis Sentinels, from their record and the node's last report.
 pub(super) fn sentinel<'a>(
     stored: &Stored<Sentinel>,
     session: &impl Fn(&NodeId) -> Option<&'a Session>,

@@ -53,7 +53,7 @@ pub(crate) struct LeaderWatch {
     since: BootTime,
     /// The leader, and the incarnation of its host from which it was heard.
     followed: Option<(LeaderId, u64)>,
-    /// The vote found in the log at startup. Cleared once a leader is heard from, or the one that it names sends snapshots.
+    /// The vote found in the log at startup. Cleared once any leader is heard from, or the leader that it names sends a snapshot.
     remembered: Option<Vote>,
     asked: BootTime,
     /// Whether another voter was found to have a longer log since this replica last campaigned.

@@ -298,8 +298,8 @@ impl Member {
         }
     }
 
-    /// Stops the engine for a restart. A reader that switches between views of the volume is unmounted too, since it needs a
-    /// fresh view.
+    /// Stops the engine for a restart. A reader whose mount follows the volume while it runs is unmounted too, since it must
+    /// restart on the volume's latest state.
     pub(super) async fn end_for_restart(&mut self) {
         self.end_sibling().await;
         if self.follows_volume() {

@@ -115,7 +115,7 @@ pub fn decide_heir(shard: &Shard, reports: &Reports) -> Option<MemberNumber> {
     })
 }
 
-/// Whether a shard has a primary without an engine, or on a node that is away. One that came back as a replica, with incomplete
+/// Whether a shard's primary is down, or its node no longer reports on it. One that came back as a replica, with incomplete
 /// data, counts as gone too.
 #[must_use]
 pub fn is_primary_gone(shard: &Shard, reports: &Reports) -> bool {
