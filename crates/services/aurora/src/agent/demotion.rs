@@ -33,7 +33,11 @@ impl Member {
         server: &Server,
     ) -> Result<bool, StepError> {
         if assignment.cluster().followed().is_some() && self.takes_writes() {
-            let is_demoted = server.cluster.demote().await.unwrap_or_else(|error| { tracing::warn!(member = %assignment.name(), %error, "the writer restarts for its demotion"); false });
+            let is_demoted = server.cluster.demote().await.unwrap_or_else(|error| {
+                let member = assignment.name();
+                tracing::warn!(%member, %error, "the writer restarts for its demotion");
+                false
+            });
             match self.engine.as_mut().filter(|_| is_demoted) {
                 Some(engine) => {
                     engine.part = Part::Replicates(None);

@@ -246,9 +246,16 @@ fn shown_change(change: &Change, resource: Option<&Resource>) -> Value {
         _ => (change.replacement() != Replacement::False).then(|| format!("ReplaceAnd{fate}")),
     };
     let details = change.properties.iter().map(|(name, replacement)| {
-  let (evaluation, recreation) = match replacement { Replacement::False => ("Static", "Never"), Replacement::Conditional => ("Dynamic", "Conditionally"), Replacement::True => ("Static", "Always") };
-  json!({ "Evaluation": evaluation, "Target": { "Attribute": "Properties", "Name": name, "RequiresRecreation": recreation } })
- });
+        let (evaluation, recreation) = match replacement {
+            Replacement::False => ("Static", "Never"),
+            Replacement::Conditional => ("Dynamic", "Conditionally"),
+            Replacement::True => ("Static", "Always"),
+        };
+        json!({
+            "Evaluation": evaluation,
+            "Target": { "Attribute": "Properties", "Name": name, "RequiresRecreation": recreation },
+        })
+    });
     json!({ "Type": "Resource", "ResourceChange": {
         "Action": change.action,
         "LogicalResourceId": change.id,

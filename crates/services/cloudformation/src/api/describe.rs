@@ -65,7 +65,14 @@ impl Request<'_> {
     }
 
     fn shown_stack(&self, stack: &Stack) -> Reply {
-        let outputs = stack.outputs.iter().map(|it| json!({ "OutputKey": it.key, "OutputValue": it.value, "Description": it.description, "ExportName": it.export }));
+        let outputs = stack.outputs.iter().map(|it| {
+            json!({
+                "OutputKey": it.key,
+                "OutputValue": it.value,
+                "Description": it.description,
+                "ExportName": it.export,
+            })
+        });
         let mut shown = json!({
             "Outputs": (!stack.outputs.is_empty()).then(|| Vec::from_iter(outputs)),
             "ChangeSetId": stack.operation.change_set,

@@ -368,12 +368,28 @@ async fn change(
         let stored = find(context, name).await?.require_stored()?;
         let mut group = stored.record.clone();
         edit(&mut group)?;
-let caches = Caches::read(context).await?;
-let mode = cluster_mode_of(&group);
-let is_of_other_mode = |Cache { settings, .. }: &Cache| settings.parameter_group == stored.id && mode == Some(!settings.cluster_mode);
-if let Some(Stored { id, .. }) = caches.find(is_of_other_mode) {
-    return refused(format!("The parameter cluster-enabled cannot change the cluster mode of {id}, which uses this group."));
+        check_cluster_mode(context, &stored.id, &group).await?;
+        context.commit(Txn::new().replace(&stored, &group)).await?;
+        Ok(vec![Element::text("CacheParameterGroupName", stored.id)])
+    })
+    .await
 }
-context.commit(Txn::new().replace(&stored, &group)).await?;
-Ok(vec![Element::text("CacheParameterGroupName", stored.id)]) }).await
+
+/// Refuses a group whose `cluster-enabled` contradicts a cache that uses it.
+async fn check_cluster_mode(
+    context: &Context<'_>,
+    name: &str,
+    group: &ParameterGroup,
+) -> Result<()> {
+    let caches = Caches::read(context).await?;
+    let mode = cluster_mode_of(group);
+    let is_of_other_mode = |Cache { settings, .. }: &Cache| {
+        settings.parameter_group == name && mode == Some(!settings.cluster_mode)
+    };
+    match caches.find(is_of_other_mode) {
+        Some(Stored { id, .. }) => refused(format!(
+            "The parameter cluster-enabled cannot change the cluster mode of {id}, which uses this group."
+        )),
+        None => Ok(()),
+    }
 }

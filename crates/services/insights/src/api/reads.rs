@@ -38,13 +38,23 @@ pub(super) async fn metrics(
         {
             // As at AWS, a period without samples has a point without a value.
             let starts = span.seconds.clone().step_by(span.period_s as usize);
-            let points = Value::from_iter(starts.map(|at_s| json!({ "Timestamp": at_s + shift_s, "Value": load.slots.get(&at_s).map(|slot| statistic(group, slot)) })));
-            list.push(json!({ "Key": { "Metric": query.metric, "Dimensions": Some(&group.values).filter(|it| !it.is_empty()) }, "DataPoints": points }));
+            let points = Value::from_iter(starts.map(|at_s| {
+                let value = load.slots.get(&at_s).map(|slot| statistic(group, slot));
+                json!({ "Timestamp": at_s + shift_s, "Value": value })
+            }));
+            let dimensions = Some(&group.values).filter(|it| !it.is_empty());
+            list.push(json!({
+                "Key": { "Metric": query.metric, "Dimensions": dimensions },
+                "DataPoints": points,
+            }));
         }
     }
-    Ok(
-        json!({ "AlignedStartTime": span.seconds.start, "AlignedEndTime": span.seconds.end, "Identifier": resource, "MetricList": list }),
-    )
+    Ok(json!({
+        "AlignedStartTime": span.seconds.start,
+        "AlignedEndTime": span.seconds.end,
+        "Identifier": resource,
+        "MetricList": list,
+    }))
 }
 
 pub(super) async fn keys(
@@ -69,7 +79,13 @@ pub(super) async fn keys(
             .as_ref()
             .map(|all| Value::from_iter(all.iter().map(show)))
     };
-    let key = |group: &Group| json!({ "Dimensions": group.values, "Total": total(group), "Partitions": each_partition(&|part| json!(total(&group.within(part)))) });
+    let key = |group: &Group| {
+        json!({
+            "Dimensions": group.values,
+            "Total": total(group),
+            "Partitions": each_partition(&|part| json!(total(&group.within(part)))),
+        })
+    };
     Ok(json!({
         "AlignedStartTime": seconds.start,
         "AlignedEndTime": seconds.end,

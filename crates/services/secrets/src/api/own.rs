@@ -109,7 +109,13 @@ impl Request<'_> {
             Op::DescribeSecret => return Ok(self.own_entry(stored, "VersionIdsToStages")),
             Op::GetResourcePolicy => return Ok(self.signed(name, &secret, json!({}))),
             Op::ListSecretVersionIds => {
-                let versions = secret.versions.iter().map(|(id, it)| json!({ "VersionId": id, "VersionStages": secret.stages_of(id), "CreatedDate": date(it.created_at) }));
+                let versions = secret.versions.iter().map(|(id, it)| {
+                    json!({
+                        "VersionId": id,
+                        "VersionStages": secret.stages_of(id),
+                        "CreatedDate": date(it.created_at),
+                    })
+                });
                 let (page, next) = self.pager()?.cut(by_position(versions));
                 return Ok(self.signed(
                     name,

@@ -204,7 +204,10 @@ impl Task {
             sleep(POLL_EVERY).await;
         }
         sides.catch_up().await?;
-        let differences = tokio::select! { found = sides.differences() => found?, error = self.count_scans(sides) => return Err(error.into()) };
+        let differences = tokio::select! {
+            found = sides.differences() => found?,
+            error = self.count_scans(sides) => return Err(error.into()),
+        };
         if let Some(why) = summary(differences) {
             return Ok(Some(why));
         }
