@@ -9,6 +9,7 @@ import queue
 import sys
 import threading
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
@@ -223,6 +224,39 @@ def test_cloudwatch_speaks_three_protocols(region, monkeypatch, protocol):
 def test_a_call_that_moto_lacks_fails_at_once(beside):
     code, status, message = error_of(client(beside, "cloudfront").list_cache_policies)
     assert (code, status) == ("ForwardedCallFailed", 400) and "moto.log" in message
+
+
+def test_calls_of_ec2_reach_an_emulator_one_at_a_time_and_long_polls_overlap(make_region):
+    class Pairs(BaseHTTPRequestHandler):
+        """Waits a while for a second call, and notes whether one came."""
+
+        def do_POST(self):
+            self.rfile.read(int(self.headers["Content-Length"]))
+            is_poll = "X-Amz-Target" in self.headers
+            try:
+                pair.wait(20 if is_poll else 2)
+                overlaps.append(True)
+            except threading.BrokenBarrierError:
+                overlaps.append(False)
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(b"{}" if is_poll else b"<DescribeVpcsResponse/>")
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Pairs) as server, ThreadPoolExecutor(2) as pool:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        region = make_region()
+        region.options = ["--forward", f"http://127.0.0.1:{server.server_port}"]
+        region.start()
+        for call, arguments, expected in [
+            (client(region, "ec2").describe_vpcs, {}, False),
+            (client(region, "sqs").receive_message, {"QueueUrl": "orders"}, True),
+        ]:
+            pair, overlaps = threading.Barrier(2), []
+            for sent in [pool.submit(call, **arguments) for _ in range(2)]:
+                sent.result()
+            assert overlaps == [expected] * 2
+        region.close()
+        server.shutdown()
 
 
 def test_subnets_have_the_zones_and_the_vpc_of_the_other_side(beside):

@@ -15,6 +15,7 @@ use hyper_rustls::HttpsConnector;
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
+use tokio::sync::{Mutex, MutexGuard};
 
 use quorate_base::AccountId;
 use quorate_wire::error::FrontDoorError;
@@ -37,11 +38,25 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum size of a response that the gateway reads itself.
 const READ_BYTES_MAX: usize = 16 << 20;
 const READ_TIMEOUT: Duration = Duration::from_secs(50);
+/// Services whose calls reach an emulator one at a time. moto 5.2 serves each call on a thread and locks nothing, so concurrent
+/// calls fail with "dictionary changed size during iteration", or undo each other. Terraform makes ten at a time. No call of
+/// these services waits for another call, as long polls and invocations do.
+const SERIALIZED: [&str; 5] = [
+    "autoscaling",
+    "ec2",
+    "elasticloadbalancing",
+    "iam",
+    "route53",
+];
+/// After this wait a call is sent out of turn, so that one stuck call does not block its service.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Forwards AWS calls to upstream endpoints, chosen by the service's signing name.
 pub struct Forwarder {
     upstreams: BTreeMap<String, Upstream>,
     account: HeaderValue,
+    /// A lock for each of the [`SERIALIZED`] services.
+    queues: BTreeMap<&'static str, Mutex<()>>,
     client: Client<HttpsConnector<HttpConnector>, UnsyncBoxBody<Bytes, BodyError>>,
 }
 
@@ -64,6 +79,7 @@ impl Forwarder {
         Forwarder {
             upstreams,
             account: account.as_str().parse().expect("digits fit a header"),
+            queues: BTreeMap::from(SERIALIZED.map(|service| (service, Mutex::new(())))),
             client: Client::builder(TokioExecutor::new())
                 .pool_timer(TokioTimer::new())
                 .pool_idle_timeout(IDLE_TIMEOUT)
@@ -79,6 +95,12 @@ impl Forwarder {
 
     fn upstream(&self, service: &str) -> Option<&Upstream> {
         self.upstreams.get(service).or(self.upstreams.get(DEFAULT))
+    }
+
+    /// Waits for the earlier calls of a [`SERIALIZED`] service. An endpoint with TLS is not taken for an emulator.
+    async fn queue(&self, service: &str, upstream: &Upstream) -> Option<MutexGuard<'_, ()>> {
+        let queue = self.queues.get(service).filter(|_| !upstream.has_tls())?;
+        tokio::time::timeout(QUEUE_TIMEOUT, queue.lock()).await.ok()
     }
 
     /// Forwards a request. One without a signature scope goes unsigned to the S3 endpoint.
@@ -129,7 +151,9 @@ impl Forwarder {
             *request.uri_mut(),
             *request.headers_mut(),
         ) = (parts.method.clone(), uri, headers);
+        let permit = self.queue(service, upstream).await;
         let answer = tokio::time::timeout(ANSWER_TIMEOUT, self.client.request(request)).await;
+        drop(permit);
         let mut response = answer
             .map_err(|e| self.failed(service, &e))?
             .map_err(|e| self.failed(service, &e))?;
