@@ -273,6 +273,27 @@ def test_clusters_join_and_leave_by_the_rules_of_aws(both):
     assert eu.api.describe_global_clusters()["GlobalClusters"] == []
 
 
+def test_a_new_version_is_taken_by_an_empty_global_cluster_and_else_left_to_its_members(make_region):
+    region = make_region()
+    region.start()
+    site = Clusters(region, region.names[0])
+    (offered,) = site.api.describe_db_engine_versions(Engine=site.ENGINE, DefaultOnly=True)["DBEngineVersions"]
+    major = int(offered["EngineVersion"].split(".")[0])
+    modify = site.api.modify_global_cluster
+    site.api.create_global_cluster(**NAMED, Engine=site.ENGINE, EngineVersion=f"{major}.1")
+    assert "Cannot find version" in error_of(modify, **NAMED, EngineVersion="99.1")[-1]
+    assert modify(**NAMED, EngineVersion=f"{major}.2")["GlobalCluster"]["EngineVersion"] == f"{major}.2"
+    assert site.create("shop", **NAMED)["EngineVersion"] == f"{major}.2"
+
+    upgrade = {**NAMED, "AllowMajorVersionUpgrade": True}
+    assert "Remove the secondaries" in error_of(modify, **upgrade, EngineVersion=f"{major + 1}.1")[-1]
+    # Terraform goes on to the members only after this code and these words.
+    code, _, message = error_of(modify, **upgrade, EngineVersion=f"{major}.3")
+    assert code == "InvalidParameterValue" and "only supports Major Version Upgrades" in message
+    site.api.modify_db_cluster(DBClusterIdentifier="shop", EngineVersion=f"{major}.3", ApplyImmediately=True)
+    until(lambda: world.describe(site)["EngineVersion"] == f"{major}.3", WITHIN_S, "it has its primary's version")
+
+
 def test_ten_global_clusters_switch_over_at_once(both):
     us, eu = Clusters(both, US), Clusters(both, EU)
     names = [f"shop{number}" for number in range(10)]

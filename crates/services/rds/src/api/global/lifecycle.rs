@@ -19,9 +19,14 @@ use crate::clusters::model::{Cluster, ClusterSettings, Lineage};
 use crate::clusters::records;
 use crate::global::GlobalCluster;
 use crate::model::{Host, Tag, resource_id};
-use crate::offerings::{ApiEngine, Program};
+use crate::offerings::{ApiEngine, Program, major_asked};
 
 const OF_SOURCE: [&str; 3] = ["Engine", "EngineVersion", "DatabaseName"];
+/// Terraform upgrades each member when it reads "only supports Major Version Upgrades". It retries any other error until its timeout.
+const NO_MINOR_UPGRADE: &str = "ModifyGlobalCluster only supports Major Version Upgrades at AWS. For a minor version, call ModifyDBCluster for each member.";
+const NO_MAJOR_UPGRADE: &str = "A global cluster has its primary's version. Remove the secondaries, upgrade the primary with ModifyDBCluster, and add new ones.";
+const PROTECTED: &str =
+    "Cannot delete protected Global Cluster, please disable deletion protection and try again.";
 
 pub(crate) async fn create(context: &Context<'_>) -> Reply {
     let params = &context.params;
@@ -186,24 +191,64 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     if let Some(name) = &name {
         require_free(context, name).await?;
     }
+    let engines = Engines::read(context).await?;
     change(context, |global| {
-if params.text("EngineVersion").is_some_and(|asked| asked != global.engine_version) {
-return refused("A global cluster has its primary's version. Upgrade each cluster with ModifyDBCluster; before a major upgrade, remove the secondaries.");
+        if let Some(asked) = params.text("EngineVersion")
+            && asked != global.engine_version
+        {
+            global.engine_version = next_version(context, &engines, global, asked)?;
+        }
+        global.name.clone_from(name.as_ref().unwrap_or(&present));
+        if let Some(protects) = params.boolean("DeletionProtection")? {
+            global.deletion_protection = protects;
+        }
+        Ok(())
+    })
+    .await
 }
-global.name.clone_from(name.as_ref().unwrap_or(&present));
-global.deletion_protection = params.boolean("DeletionProtection")?.unwrap_or(global.deletion_protection);
-Ok(())
-}).await
+
+/// The version to report after a request for another one. Only a global cluster without members has a version of its own.
+fn next_version(
+    context: &Context<'_>,
+    engines: &Engines,
+    global: &GlobalCluster,
+    asked: &str,
+) -> Result<String> {
+    let Some(engine) = ApiEngine::find(&global.engine) else {
+        return invalid(format!(
+            "Invalid DB engine for a global cluster: {}",
+            global.engine
+        ));
+    };
+    if global.members.is_empty() {
+        let resolved = engines.resolve(context, engine, Some(asked))?;
+        return Ok(engines
+            .told(engine, &resolved, Some(asked))
+            .unwrap_or(resolved));
+    }
+    if major_asked(engine, asked) == major_asked(engine, &global.engine_version) {
+        invalid(NO_MINOR_UPGRADE)
+    } else {
+        refused(NO_MAJOR_UPGRADE)
+    }
 }
 
 pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     change(context, |global| {
-if global.deletion_protection { return refused("Cannot delete protected Global Cluster, please disable deletion protection and try again."); }
-if !global.members.is_empty() { return Err(RdsError::InvalidGlobalClusterState(format!("Global Cluster {} is not empty", GlobalCluster::arn(context.account, &global.name)))); }
-global.is_deleted = true;
-global.tags.clear();
-Ok(())
-}).await
+        if global.deletion_protection {
+            return refused(PROTECTED);
+        }
+        if !global.members.is_empty() {
+            return Err(RdsError::InvalidGlobalClusterState(format!(
+                "Global Cluster {} is not empty",
+                GlobalCluster::arn(context.account, &global.name)
+            )));
+        }
+        global.is_deleted = true;
+        global.tags.clear();
+        Ok(())
+    })
+    .await
 }
 
 /// Applies the edit, if any, to a global cluster's tags, and returns them.

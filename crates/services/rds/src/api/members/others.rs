@@ -124,7 +124,7 @@ pub static OTHERS: [Table; 14] = [
         ], "M"),
         acted(&["DatabaseName", "Engine", "SourceDBClusterIdentifier", "StorageEncrypted", "Tags"], "C"), recorded(&["EngineLifecycleSupport"], "C"),
         acted(&["DbClusterIdentifier"], "R"), acted(&["TargetDbClusterIdentifier"], "SF"), acted(&["AllowDataLoss", "Switchover"], "F"),
-        // This flag has no effect, because a version change is refused.
+        // This flag has no effect, because only an empty global cluster changes its version.
         moot(&["AllowMajorVersionUpgrade"], "M"),
     ]]),
     Table::new("the Data API", &[('E', "EnableHttpEndpoint"), ('E', "DisableHttpEndpoint")], &[&[acted(&["ResourceArn"], "E")]]),
