@@ -243,7 +243,14 @@ def test_clusters_join_and_leave_by_the_rules_of_aws(both):
         "Cannot specify user name"
         in error_of(eu.api.create_db_cluster, **secondary, MasterUsername=MASTER, MasterUserPassword=PASSWORD)[-1]
     )
+    code, _, message = error_of(eu.api.create_db_cluster, **secondary | {"Engine": "aurora-mysql"})
+    assert code == "InvalidParameterValue" and "should match setting for global cluster world" in message
     eu.api.create_db_cluster(**secondary)
+    for target, code in [
+        (world.arn(us), "InvalidParameterCombination"),
+        (world.arn(eu) + "-none", "DBClusterNotFoundFault"),
+    ]:
+        assert error_of(us.api.switchover_global_cluster, **NAMED, TargetDbClusterIdentifier=target)[0] == code
     assert (
         error_of(us.api.switchover_global_cluster, **NAMED, TargetDbClusterIdentifier=world.arn(eu))[0]
         == "InvalidDBClusterStateFault"

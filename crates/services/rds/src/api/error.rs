@@ -45,6 +45,7 @@ error_table! {
         InvalidSubnet(name: String) => bad("InvalidSubnet"), "Invalid subnet: {name}";
         RegionStarting(region: RegionName) => UNAVAILABLE, "No node of region {region} has reported its engines yet; try again in a moment.";
         ClusterNotFound(name: String) => absent("DBClusterNotFoundFault"), "DBCluster {name} not found.";
+        MemberNotFound(name: String) => absent("DBClusterNotFoundFault"), "DBCluster {name} not found in the global cluster. Name a cluster of another Region by its ARN.";
         ClusterAlreadyExists => bad("DBClusterAlreadyExistsFault"), "DB Cluster already exists";
         InstanceRoleExists(arn: String) => bad("DBInstanceRoleAlreadyExists"), "The role {arn}, or another one for its feature, is associated already.";
         InstanceRoleNotFound(arn: String) => absent("DBInstanceRoleNotFound"), "The role {arn} is not associated with this feature.";

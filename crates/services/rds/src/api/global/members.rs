@@ -74,6 +74,14 @@ fn check_vacancy(global: &GlobalCluster, region: &RegionName) -> Result<()> {
     Ok(())
 }
 
+/// Refuses a new member's setting that is not the global cluster's `own`.
+fn mismatch<T>(global: &GlobalCluster, setting: &str, own: &str) -> Result<T> {
+    invalid(format!(
+        "Value for {setting} should match setting for global cluster {}, which is {own}.",
+        global.name
+    ))
+}
+
 pub(crate) async fn create_member(context: &Context<'_>) -> Reply {
     let here = &context.region.name;
     let name = identifier::new_id(&context.params, "DBClusterIdentifier")?;
@@ -87,10 +95,7 @@ pub(crate) async fn create_member(context: &Context<'_>) -> Reply {
         return refused(NO_MANAGED_PASSWORD);
     }
     if context.params.required("Engine")? != read.engine {
-        return refused(format!(
-            "The engine must be that of the global cluster, {}.",
-            read.engine
-        ));
+        return mismatch(&read, "engine", &read.engine);
     }
     if context
         .params
@@ -154,10 +159,7 @@ async fn primary(context: &Context<'_>, global: &GlobalCluster) -> Result<Cluste
     if settings.reported_version() != global.engine_version
         && !matches_version(&settings.engine_version, &global.engine_version)
     {
-        return refused(format!(
-            "The engine version must be that of the global cluster, {}.",
-            global.engine_version
-        ));
+        return mismatch(global, "engineVersion", &global.engine_version);
     }
     settings.storage_encrypted |= global.storage_encrypted;
     settings.database_name = settings

@@ -33,10 +33,8 @@ fn target(context: &Context<'_>, global: &GlobalCluster) -> Result<RegionName> {
     let name = context.params.required(TARGET)?;
     match region_of(context, global, name) {
         Some(region) if region != global.home => Ok(region),
-        _ => invalid(format!(
-            "{name} is not a secondary of global cluster {}.",
-            global.name
-        )),
+        Some(_) => refused("The specified switchover target is already the primary DB cluster."),
+        None => Err(RdsError::MemberNotFound(name.to_owned())),
     }
 }
 
