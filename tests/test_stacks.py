@@ -129,6 +129,19 @@ def test_a_protected_table_keeps_its_key(region):
     assert client(region, "kms").describe_key(KeyId=stack.resources()["Key"])["KeyMetadata"]["Enabled"]
 
 
+def test_resources_without_dependencies_are_deleted_in_the_reverse_order_of_their_creation(region):
+    stack = Stack(region, "reversed")
+    stack.deploy({name: resource("IAM::Group") for name in "DBFACE"})
+    (found,) = stack.api.describe_stacks(StackName="reversed")["Stacks"]
+    stack.delete()
+    events = stack.api.describe_stack_events(StackName=found["StackId"])["StackEvents"]
+    created, deleted = (
+        [it["LogicalResourceId"] for it in events if (it["ResourceType"], it["ResourceStatus"]) == wanted]
+        for wanted in [("AWS::IAM::Group", "CREATE_COMPLETE"), ("AWS::IAM::Group", "DELETE_COMPLETE")]
+    )
+    assert len(created) == 6 and deleted == created[::-1]
+
+
 def test_a_failure_without_rollback_keeps_its_resources_until_asked(region):
     stack = Stack(region, "kept")
     stack.deploy({"T": table(), "Bad": failing("T")}, "CREATE_FAILED", DisableRollback=True)

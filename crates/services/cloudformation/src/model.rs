@@ -207,6 +207,9 @@ pub(crate) struct Resource {
     pub(crate) is_stable: bool,
     /// The ids of the records that it must be deleted before.
     pub(crate) depends_on: BTreeSet<String>,
+    /// Its place in the order in which its definition's resources are created.
+    #[serde(default)]
+    pub(crate) position: usize,
     /// The properties last applied. Null until the stack has created the resource.
     pub(crate) applied: Value,
     pub(crate) wanted: Value,

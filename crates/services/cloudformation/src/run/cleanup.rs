@@ -1,5 +1,7 @@
 //! Removes resources by their policies. A resource outlives all that depend on it, so a protected database keeps its key.
 
+use std::cmp::Reverse;
+
 use quorate_templates::RemovalPolicy;
 
 use super::job::Job;
@@ -76,6 +78,8 @@ impl Job<'_> {
         kept: &[Resource],
         abandons: bool,
     ) -> Result<Vec<String>> {
+        // Templates leave dependencies out, as when two resources get a name from one parameter. The order of creation has worked.
+        left.sort_by_key(|resource| Reverse(resource.position));
         let mut stuck: Vec<Resource> = Vec::new();
         let mut failures = Vec::new();
         loop {

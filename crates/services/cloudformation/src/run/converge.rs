@@ -27,7 +27,7 @@ impl Job<'_> {
         }
         let mut resources = self.region.resources(self.stack())?;
         let mut attributes = BTreeMap::new();
-        for declared in &template.resources {
+        for (position, declared) in template.resources.iter().enumerate() {
             self.check_deadline()?;
             let id = &declared.id;
             let properties = if declared.kind.starts_with("AWS::Serverless::") {
@@ -40,6 +40,7 @@ impl Job<'_> {
                 .choose(declared, &properties, resources.remove(id))
                 .await?;
             resource.definition.clone_from(&definition.id);
+            resource.position = position;
             resource.depends_on = declared
                 .depends_on
                 .iter()
