@@ -77,6 +77,22 @@ def test_settings_without_a_receiver_are_named_as_without_effect(make_region):
         region.close()
 
 
+def test_a_cache_reports_the_nodes_that_join_and_leave_it(make_region):
+    with webhook() as hook:
+        region = make_region(**{"alarm_webhooks.ops": hook.url})
+        region.start()
+        caches = Caches(region)
+        caches.create_memcached("pages", nodes=1, NotificationTopicArn=arn("sns", "ops"))
+        for change in ({"NumCacheNodes": 2}, {"NumCacheNodes": 1, "CacheNodeIdsToRemove": ["0002"]}):
+            caches.api.modify_cache_cluster(CacheClusterId="pages", ApplyImmediately=True, **change)
+            caches.wait_cluster("pages")
+        names = ("CacheClusterProvisioningComplete", "AddCacheNodeComplete", "RemoveCacheNodeComplete")
+        expected = [{f"ElastiCache:{name}": "pages"} for name in names]
+        until(lambda: expected[-1] in hook.messages, 60, "the removal is published")
+        assert [it for it in hook.messages if it in expected] == expected
+        region.close()
+
+
 @needs_hosts
 def test_another_host_sends_the_message_of_one_that_died_while_sending():
     with three_hosts() as region, webhook(CLIENT) as hook:

@@ -4,7 +4,8 @@ use quorate_base::UnixMillis;
 use quorate_control::{Txn, event_id};
 
 use crate::model::{
-    Cache, CacheKind, Event, EventSource, MemberNumber, Settings, ShardNumber, Snapshot,
+    Cache, CacheKind, Desired, Event, EventSource, MemberNumber, MemberState, Settings,
+    ShardNumber, Snapshot, Status,
 };
 
 /// Adds an event about a cache to a transaction.
@@ -45,6 +46,37 @@ pub(crate) fn failover(
     )
 }
 
+/// The event messages for members that have joined, been replaced or left between two versions of a cache's record.
+/// A creation or a deletion has one event for the whole cache, and users do not see a serverless cache's members.
+pub(crate) fn membership_changes(id: &str, before: &Cache, after: &Cache) -> Vec<String> {
+    if after.status == Status::Creating
+        || after.desired != Desired::Running
+        || after.settings.is_serverless()
+    {
+        return Vec::new();
+    }
+    let mut messages = Vec::new();
+    for (shard, old) in &before.topology.shards {
+        let new = after.topology.shards.get(shard);
+        for (number, member) in &old.members {
+            let next = new.and_then(|it| it.members.get(number));
+            let what = match (member.state, next.map(|it| it.state)) {
+                (MemberState::Placed, Some(MemberState::Running)) if member.incarnation == 0 => {
+                    "Added cache node"
+                }
+                (MemberState::Placed, Some(MemberState::Running)) => {
+                    "Finished recovery for cache node"
+                }
+                (_, None) => "Removed cache node",
+                _ => continue,
+            };
+            let name = member_name(id, before, *shard, *number);
+            messages.push(format!("{what} {name}"));
+        }
+    }
+    messages
+}
+
 /// Adds an event about a snapshot to a transaction: AWS reports it as the cache's event.
 pub(crate) fn tell_of_snapshot(
     txn: Txn,
@@ -80,4 +112,37 @@ fn tell_of(
         message: message.to_owned(),
     };
     txn.put(&event_id(at), &event)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::decide::fixture;
+
+    #[test]
+    fn a_member_is_reported_once_it_runs_as_added_or_as_replaced() {
+        let running = fixture::cache(2);
+        let placed = |incarnation: u32| {
+            let mut cache = running.clone();
+            let shard = cache.topology.shards.get_mut(&ShardNumber(1)).unwrap();
+            let member = shard.members.get_mut(&MemberNumber(2)).unwrap();
+            member.state = MemberState::Placed;
+            member.incarnation = incarnation;
+            cache
+        };
+        assert_eq!(
+            membership_changes("carts", &placed(0), &running),
+            ["Added cache node carts-002"]
+        );
+        assert_eq!(
+            membership_changes("carts", &placed(1), &running),
+            ["Finished recovery for cache node carts-002"]
+        );
+        assert!(membership_changes("carts", &running, &running).is_empty());
+        let creating = Cache {
+            status: Status::Creating,
+            ..running.clone()
+        };
+        assert!(membership_changes("carts", &placed(0), &creating).is_empty());
+    }
 }

@@ -106,7 +106,8 @@ impl AgentHost {
                 return Ok(());
             }
             let mut txn = Txn::new().replace(&read, &record);
-            if let Some(message) = told {
+            let membership = events::membership_changes(&read.id, &read.record, &record);
+            for message in membership.iter().map(String::as_str).chain(told) {
                 let now = quorate_base::UnixMillis::now();
                 txn = events::tell(txn, now, &read.id, &record, message);
             }

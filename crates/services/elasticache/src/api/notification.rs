@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::model::{Event, Settings};
 
 /// The prefixes of event messages, each with its name in AWS's "Event Notifications and Amazon SNS".
-const NAMES: [(&str, &str); 8] = [
+const NAMES: [(&str, &str); 11] = [
     ("Failover from", "FailoverComplete"),
     ("Cache cluster created", "CacheClusterProvisioningComplete"),
     (
@@ -15,6 +15,9 @@ const NAMES: [(&str, &str); 8] = [
     ),
     ("Cache node restarted", "CacheNodesRebooted"),
     ("The node of member", "CacheNodeReplaceStarted"),
+    ("Finished recovery for", "CacheNodeReplaceComplete"),
+    ("Added cache node", "AddCacheNodeComplete"),
+    ("Removed cache node", "RemoveCacheNodeComplete"),
     ("Snapshot succeeded", "SnapshotComplete"),
     ("Snapshot failed", "SnapshotFailed"),
     ("Deleted", "DeleteCacheClusterComplete"),
