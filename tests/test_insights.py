@@ -98,6 +98,11 @@ def test_the_api_counts_sessions_hides_literals_and_outlives_a_zone(region):
         **lately(described) | {"PeriodInSeconds": 60}, MetricQueries=[{"Metric": "db.load.max"}]
     )["MetricList"]
     assert max(point.get("Value", 0) for point in most["DataPoints"]) == 3
+    (listed,) = pi.list_available_resource_metrics(**named, MetricTypes=["os"])["Metrics"]
+    vcpus, _ = pi.get_resource_metrics(
+        **lately(described), MetricQueries=[{"Metric": f"{listed['Metric']}.avg"}, LOAD]
+    )["MetricList"]
+    assert {point["Value"] for point in vcpus["DataPoints"] if "Value" in point} == {2}
     assert keys(pi, "db.session_type")[0]["Dimensions"] == {"db.session_type.name": "client backend"}
     statement = keys(pi, "db.sql")[0]["Dimensions"]
     assert statement["db.sql.statement"] == SLEEP

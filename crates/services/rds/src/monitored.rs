@@ -6,7 +6,7 @@ use quorate_engines::logs::EngineLog;
 
 use crate::clusters::model::Cluster;
 use crate::model::{Instance, Recorded, Tag, cluster_named};
-use crate::offerings::Program;
+use crate::offerings::{Program, find_class};
 
 /// A DB instance as users know it.
 #[derive(Debug, Clone, PartialEq)]
@@ -27,6 +27,8 @@ pub struct Monitored {
     pub program: Program,
     /// Whether it is an Aurora instance.
     pub is_aurora: bool,
+    /// The vCPUs of its class. A serverless instance has those of its maximum capacity.
+    pub vcpus: Option<u32>,
     /// The retention of Performance Insights; none if that is off.
     pub insights_days: Option<u32>,
     /// The exported logs, with AWS's names for them.
@@ -94,6 +96,7 @@ impl Monitored {
                 standbys: Vec::new(),
                 program: Program::of_version(&record.settings.engine_version),
                 is_aurora: true,
+                vcpus: record.class_of(member).map(|class| class.vcpus),
                 insights_days: insights_days(&member.recorded).or(insights_days(shared)),
                 logs: logs(&[shared, &member.recorded]),
                 tags: member.tags.clone(),
@@ -117,6 +120,7 @@ impl Monitored {
                 .collect(),
             program: record.program(),
             is_aurora: false,
+            vcpus: find_class(&record.settings.class).map(|class| class.vcpus),
             insights_days: insights_days(&record.settings.recorded),
             logs: logs(&[&record.settings.recorded]),
             tags: record.tags.clone(),

@@ -1,10 +1,11 @@
 //! The operations of the `pi` API.
 
+use quorate_rds::monitored::Monitored;
 use quorate_wire::frame::Refusal;
 use serde_json::{Value, json};
 
 use super::model::Input;
-use super::request::{Grouping, METRICS};
+use super::request::{Grouping, METRICS, VCPUS};
 use crate::load::{Load, Span};
 use crate::query::{DIMENSIONS, Group};
 use crate::region::InsightsRegion;
@@ -17,10 +18,11 @@ fn top(load: &Load, all: &Group, grouping: Option<&Grouping>) -> Result<Vec<Grou
 
 pub(super) async fn metrics(
     region: &InsightsRegion,
-    resource: &str,
+    instance: &Monitored,
     input: &Input,
 ) -> Result<Value, Refusal> {
     input.metric_queries.required()?;
+    let resource = instance.resource_id.as_str();
     let span = input.span()?;
     let shift_s = if input.period_alignment.text() == Some("START_TIME") {
         0
@@ -30,18 +32,28 @@ pub(super) async fn metrics(
     let load = region.read(resource, span.clone()).await?;
     let mut list = Vec::new();
     for query in input.queries()? {
-        let statistic = query.statistic()?;
+        let statistic = if query.is_for_vcpus() {
+            None
+        } else {
+            Some(query.statistic()?)
+        };
         let all = Group::filtered(&load, &query.filter()?);
         for group in [&all]
             .into_iter()
             .chain(&top(&load, &all, query.group_by.as_ref())?)
         {
             // As at AWS, a period without samples has a point without a value.
+            let value = |at_s: u64| -> Option<f64> {
+                let slot = load.slots.get(&at_s)?;
+                match statistic {
+                    Some(of_load) => Some(of_load(group, slot)),
+                    None => instance.vcpus.map(f64::from),
+                }
+            };
             let starts = span.seconds.clone().step_by(span.period_s as usize);
-            let points = Value::from_iter(starts.map(|at_s| {
-                let value = load.slots.get(&at_s).map(|slot| statistic(group, slot));
-                json!({ "Timestamp": at_s + shift_s, "Value": value })
-            }));
+            let points = Value::from_iter(
+                starts.map(|at_s| json!({ "Timestamp": at_s + shift_s, "Value": value(at_s) })),
+            );
             let dimensions = Some(&group.values).filter(|it| !it.is_empty());
             list.push(json!({
                 "Key": { "Metric": query.metric, "Dimensions": dimensions },
@@ -131,8 +143,14 @@ pub(super) fn available_dimensions(input: &Input) -> Value {
 }
 
 pub(super) fn available_metrics(input: &Input) -> Value {
-    let offered = METRICS
-        .iter()
-        .filter(|_| input.metric_types.items().iter().any(|it| it == "db"));
-    json!({ "Metrics": Value::from_iter(offered.map(|metric| json!({ "Metric": metric, "Description": "Average active sessions", "Unit": "Sessions" }))) })
+    let has_type = |wanted: &str| input.metric_types.items().iter().any(|it| it == wanted);
+    let entry = |metric: &str, about: &str, unit: &str| json!({ "Metric": metric, "Description": about, "Unit": unit });
+    let mut offered = Vec::new();
+    if has_type("db") {
+        offered.extend(METRICS.map(|it| entry(it, "Average active sessions", "Sessions")));
+    }
+    if has_type("os") {
+        offered.push(entry(VCPUS, "The vCPUs of the instance's class", "vCPUs"));
+    }
+    json!({ "Metrics": offered })
 }

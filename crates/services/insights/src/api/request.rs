@@ -10,6 +10,8 @@ use crate::load::{Slot, Span};
 use crate::query::{DIMENSIONS, Dimension, Group};
 
 pub(super) const METRICS: [&str; 2] = ["db.load", "db.sampledload"];
+/// The only counter metric. Tools divide the load by it, or draw it as the load's limit.
+pub(super) const VCPUS: &str = "os.general.numVCPUs";
 const PERIODS_S: [u64; 5] = [1, 60, 300, 3_600, 86_400];
 /// A request without a period gets the shortest period that yields at most this many data points.
 const POINTS_DEFAULT: u64 = 350;
@@ -72,8 +74,17 @@ impl Query {
             .collect()
     }
 
+    fn is_total(&self) -> bool {
+        self.group_by.is_none() && self.filter.as_ref().is_none_or(BTreeMap::is_empty)
+    }
+
+    pub(super) fn is_for_vcpus(&self) -> bool {
+        let statistic = self.metric.strip_prefix(VCPUS);
+        self.is_total() && matches!(statistic, Some(".avg" | ".min" | ".max"))
+    }
+
     pub(super) fn statistic(&self) -> Result<fn(&Group, &Slot) -> f64, Refusal> {
-        let is_total = self.group_by.is_none() && self.filter()?.is_empty();
+        let is_total = self.is_total();
         match self
             .metric
             .rsplit_once('.')
@@ -89,7 +100,7 @@ impl Query {
             Some((_, "sum")) => Ok(Group::sum),
             Some((_, "sample_count")) => Ok(|_, slot| slot.samples as f64),
             _ => Err(Refusal::Invalid(format!(
-                "The metric {:.100} is not offered. Use db.load with .avg, .sum or .sample_count, or without a group or filter with .min or .max. Counters are in CloudWatch.",
+                "The metric {:.100} is not offered. Use db.load with .avg, .sum or .sample_count, or without a group or filter with .min or .max. Counters other than {VCPUS} are in CloudWatch.",
                 self.metric
             ))),
         }

@@ -101,12 +101,10 @@ impl Api for InsightsService {
         let input = &parsed.input;
         input.service_type.only("RDS")?;
         let region = self.region(parsed.call)?;
-        let resource = &region
-            .instance(input.identifier.required_text()?)
-            .await?
-            .resource_id;
+        let instance = region.instance(input.identifier.required_text()?).await?;
+        let resource = &instance.resource_id;
         Ok(Output::Json(match parsed.operation {
-            Op::GetResourceMetrics => reads::metrics(region, resource, input).await?,
+            Op::GetResourceMetrics => reads::metrics(region, &instance, input).await?,
             Op::DescribeDimensionKeys => reads::keys(region, resource, input).await?,
             Op::GetDimensionKeyDetails => reads::details(region, resource, input).await?,
             Op::ListAvailableResourceDimensions => reads::available_dimensions(input),
