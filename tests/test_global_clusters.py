@@ -297,6 +297,7 @@ def test_a_new_version_is_taken_by_an_empty_global_cluster_and_else_left_to_its_
     # Terraform goes on to the members only after this code and these words.
     code, _, message = error_of(modify, **upgrade, EngineVersion=f"{major}.3")
     assert code == "InvalidParameterValue" and "only supports Major Version Upgrades" in message
+    assert "doesn't support minor version upgrades" in message
     site.api.modify_db_cluster(DBClusterIdentifier="shop", EngineVersion=f"{major}.3", ApplyImmediately=True)
     until(lambda: world.describe(site)["EngineVersion"] == f"{major}.3", WITHIN_S, "it has its primary's version")
 

@@ -22,8 +22,9 @@ use crate::model::{Host, Tag, resource_id};
 use crate::offerings::{ApiEngine, Program, major_asked};
 
 const OF_SOURCE: [&str; 3] = ["Engine", "EngineVersion", "DatabaseName"];
-/// Terraform upgrades each member when it reads "only supports Major Version Upgrades". It retries any other error until its timeout.
-const NO_MINOR_UPGRADE: &str = "ModifyGlobalCluster only supports Major Version Upgrades at AWS. For a minor version, call ModifyDBCluster for each member.";
+/// Terraform's provider upgrades each member after "doesn't support minor version upgrades", and its older versions after "only
+/// supports Major Version Upgrades". It retries any other error until its timeout.
+const NO_MINOR_UPGRADE: &str = "ModifyGlobalCluster doesn't support minor version upgrades: at AWS it only supports Major Version Upgrades. Call ModifyDBCluster for each member.";
 const NO_MAJOR_UPGRADE: &str = "A global cluster has its primary's version. Remove the secondaries, upgrade the primary with ModifyDBCluster, and add new ones.";
 const PROTECTED: &str =
     "Cannot delete protected Global Cluster, please disable deletion protection and try again.";
