@@ -1,4 +1,4 @@
-//! The agents of one node, put together from its configuration and identity.
+//! Builds one node's agents, the loops that run its RDS, Aurora and cache engines.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ pub(crate) struct AgentParts<'a> {
     pub(crate) recorder: &'a Recorder,
 }
 
-/// A node's agents, with the threads that their drivers run on.
+/// A node's RDS, Aurora and cache agents, with the thread pools that they run on.
 pub(crate) struct Agents {
     rds: Arc<quorate_rds::agent::AgentHost>,
     aurora: Arc<quorate_aurora::agent::AuroraHost>,
@@ -66,7 +66,7 @@ impl Agents {
         })
     }
 
-    /// Spawns the maintenance tasks, which also run before the drivers start and after they stop.
+    /// Spawns the agents' maintenance tasks, which also run before the engines start and after they stop.
     pub(crate) fn spawn_upkeep(&self, tasks: &mut JoinSet<()>, engines: HostEngines) {
         tasks.spawn(quorate_aurora::agent::run_segments(self.aurora.clone()));
         tasks.spawn(self.rds.clone().answer_logins());
@@ -94,7 +94,7 @@ impl Agents {
         })
     }
 
-    /// Drives the node's engines until `stop`.
+    /// Runs the agents, which start and supervise the node's engines, until `stop`.
     pub(crate) async fn run(&self, stamper: DiskStamper, stop: &CancellationToken) {
         self.caches.set_disk_timeline(stamper.timeline());
         let stamps = stamper.run(|| needs_stamps(self.rds.catalog.view(), &self.rds.config.node));
@@ -163,7 +163,7 @@ pub(crate) fn rds_agent(
     Ok(Arc::new(host))
 }
 
-/// The agent that keeps segments of volumes, mounts volumes and runs engines over them.
+/// Builds the Aurora agent, which stores volume segments, mounts volumes and runs engines on them.
 pub(crate) fn aurora_agent(
     folder: &Path,
     config: &Config,
@@ -189,7 +189,7 @@ pub(crate) fn aurora_agent(
     Arc::new(host)
 }
 
-/// The agent that runs Redis, Valkey and Memcached, and in the first node of a zone its Sentinels.
+/// Builds the ElastiCache agent. It runs Redis, Valkey and Memcached, and on the first node of a zone also Redis Sentinel.
 pub(crate) fn cache_agent(
     parts: &AgentParts<'_>,
 ) -> anyhow::Result<Arc<quorate_elasticache::agent::AgentHost>> {

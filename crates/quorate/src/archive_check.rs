@@ -1,4 +1,4 @@
-//! Opens the archive of the configuration, and finds out whether it works before a backup depends on it.
+//! Opens the configured backup archive, and checks that it works before a backup depends on it.
 
 use std::time::Duration;
 
@@ -7,14 +7,14 @@ use quorate_control::Lease;
 use quorate_installation::config::Config;
 use quorate_rds::model::ArchiveReport;
 
-/// Time between two checks of an archive that works, and of one that does not.
+/// The intervals between checks of the backup archive: while it works, and while it fails.
 const CHECK_EVERY: Duration = Duration::from_secs(600);
 const CHECK_FAILING_EVERY: Duration = Duration::from_secs(5);
-/// How long a new installation waits for its bucket's answers.
+/// The timeout for the first check of a new installation's S3 bucket.
 const FIRST_CHECK_WAIT: Duration = Duration::from_secs(10);
 
-/// The archive for snapshots, or why there is none. A node whose archive cannot be used runs all the same, as its databases need
-/// none; snapshots then fail, and say so.
+/// Opens the backup archive, or says why it cannot be used. The node runs either way, since databases need no archive. Snapshots
+/// then fail with this reason.
 pub(crate) fn open_archive(config: &Config) -> Result<Archive, String> {
     let archive = config
         .archive

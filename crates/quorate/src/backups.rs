@@ -52,7 +52,7 @@ impl BackupRow {
     }
 }
 
-/// The continuous backups of tables, and the other backups and restores that are in trouble.
+/// Lists DynamoDB's continuous backups, and those of its on-demand backups and restores that are failing.
 async fn of_tables(region: &RegionName, catalog: &Catalog) -> anyhow::Result<Vec<BackupRow>> {
     let row = |id, failure| BackupRow {
         failure,

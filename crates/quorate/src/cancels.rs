@@ -1,4 +1,4 @@
-//! Cancel requests of clients, brought to the node whose engine they are meant for.
+//! Forwards a client's query cancel request to the node that runs its engine.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -15,10 +15,10 @@ use quorate_rds::agent::{CANCEL_METHOD, CancelQuestion};
 use quorate_rds::clusters::multi_az::primary_behind;
 use quorate_region::transport::Caller;
 
-/// Longest wait for the node's answer: a client gives up sooner.
+/// The timeout for the node's reply. A client gives up sooner.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Asks nodes to deliver cancel requests.
+/// Sends clients' query cancel requests to the nodes that run their engines.
 pub(crate) struct NodeCancels {
     pub(crate) regions: BTreeMap<RegionName, (Catalog, Arc<Caller>)>,
 }

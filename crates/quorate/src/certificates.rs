@@ -42,7 +42,8 @@ pub(crate) fn follow_files(
     Ok(())
 }
 
-/// Has the first region sign a certificate, and renew it periodically. Does nothing if the operator has one.
+/// Has the first region sign the API's TLS certificate, and renew it periodically. Does nothing if the operator supplies a
+/// certificate.
 pub(crate) fn follow_regions(
     config: &Config,
     regions: &[GatewayRegion],

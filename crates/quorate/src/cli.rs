@@ -160,7 +160,7 @@ pub(crate) struct ShowArgs {
 }
 
 impl ShowArgs {
-    /// The region that was named, or all of the data folder.
+    /// Connects to the region that `--region` names, or else to all regions of the data folder.
     pub(crate) fn follow_regions(&self) -> anyhow::Result<Vec<GatewayRegion>> {
         let layout = self.data.layout()?;
         layout.pick_region(self.region.clone())?;
@@ -327,7 +327,7 @@ pub(crate) struct DnsArgs {
     pub(crate) remove: bool,
 }
 
-/// How a host finds the names of endpoints.
+/// The mechanism by which a host resolves endpoints' DNS names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum DnsWay {
     /// systemd-resolved asks the gateway

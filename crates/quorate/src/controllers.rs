@@ -1,4 +1,4 @@
-//! The controllers of one voter, put together from its configuration.
+//! Builds the services' controllers, the loops that decide placement and failover, on a voter of the catalog.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,8 @@
-//! A node's damaged copies are set aside, so that the other zones refill them.
+//! Quarantines a node's corrupt stores, so that the other zones replicate them anew.
 //!
 //! Invariants
-//! - A copy is renamed, never removed: the others may be damaged too.
-//! - A copy that still serves is set aside only while the region is otherwise healthy, and by one node at a time.
+//! - A corrupt store is renamed, never removed: the other replicas may be corrupt too.
+//! - A store that still serves is quarantined only while the region is otherwise healthy, and by one node at a time.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -125,7 +125,7 @@ impl Store {
         finding.await.ok()?
     }
 
-    /// Checks whether corruption has stopped this store, and records it. Otherwise the node would hit it again after each
+    /// Checks whether corruption has stopped this store, and marks it as damaged. Otherwise the node would fail on it after each
     /// restart.
     pub(crate) async fn find_cause(self, node: &Path) -> std::io::Result<()> {
         match tokio::time::timeout(LAST_SCRUB_MAX, self.scrub(node)).await {

@@ -35,7 +35,8 @@ impl LiveDirectory {
             return Ok(vec![Need::anywhere("secretsmanager:GetSecretValue")]);
         }
         let mut needs = self.secrets.needs(&reading, Depth::Keys).await?;
-        // Mark only the first permission as used via the Data API. The others are for calls that Secrets Manager makes.
+        // Only the permission to read the secret counts as used via the Data API. The others are for calls that Secrets Manager
+        // itself makes.
         if let Some(own) = needs.first_mut() {
             *own = own.clone().via("rds-data");
         }
@@ -136,7 +137,7 @@ impl Directory for LiveDirectory {
     }
 }
 
-/// `GetSecretValue` for the same caller.
+/// Builds a `GetSecretValue` call for a secret, on behalf of the caller of `call`.
 pub(crate) fn value_call(call: &Call, arn: &str) -> Call {
     let mut headers = HeaderMap::new();
     headers.insert(

@@ -23,12 +23,12 @@ use crate::confinement::engine_account;
 /// The polling interval for added engines.
 const POLL_EVERY: Duration = Duration::from_secs(1);
 
-/// An engine that was found.
+/// An engine installation that was discovered on this host.
 #[derive(Debug)]
 pub(crate) struct Found {
-    /// `postgres`, `mysql`, `mariadb`, `redis`, `valkey` or `memcached`.
+    /// The engine's name: `postgres`, `mysql`, `mariadb`, `redis`, `valkey` or `memcached`.
     pub(crate) engine: &'static str,
-    /// As in `17.5`.
+    /// The engine's version, as in `17.5`.
     pub(crate) version: String,
     /// The engine's executable or its folder. For an engine in an unpacked image, the path is inside that image.
     pub(crate) program: PathBuf,
@@ -69,7 +69,7 @@ impl Found {
 #[derive(Debug, Clone)]
 pub(crate) struct HostEngines {
     pub(crate) store: EngineStore,
-    /// The added engines that the last check found.
+    /// The engines that `quorate engine add` had added at the last poll.
     pub(crate) known: Vec<AddedEngine>,
     pub(crate) account: EngineAccount,
     postgres_bin_dirs: Vec<PathBuf>,
@@ -118,7 +118,7 @@ impl HostEngines {
         EngineRoot::new(folder, self.account.clone(), GuardProgram::own())
     }
 
-    /// The databases' programs. A host's own come before added ones of the same version.
+    /// Finds the installations of database engines. Those of the host take precedence over added ones of the same version.
     pub(crate) fn databases(&self, added: &[AddedEngine]) -> anyhow::Result<rds::Installs> {
         let own = found(
             find_postgres(&self.postgres_bin_dirs),
@@ -149,7 +149,7 @@ impl HostEngines {
         Ok(rds::Installs { postgres, mysql })
     }
 
-    /// The cache engines' programs. A host's own come before added ones of the same version.
+    /// Finds the installations of cache engines. Those of the host take precedence over added ones of the same version.
     pub(crate) fn caches(&self, added: &[AddedEngine]) -> anyhow::Result<elasticache::Installs> {
         let own = found(
             find_redis(&self.cache_bin_dirs),

@@ -28,7 +28,7 @@ const ORDERS: [(&str, &str, &str, &str); 4] = [
 const ACTIVE_WITHIN: Duration = Duration::from_secs(30);
 const POLL_EVERY: Duration = Duration::from_millis(50);
 
-/// Creates each resource, and returns a summary of the results. The engines start afterwards.
+/// Creates the example's resources, and returns a summary. Their engines start afterwards.
 pub(crate) async fn fill(api: &ApiClient) -> String {
     let asked = [
         (INSTANCE, "RDS: Multi-AZ PostgreSQL", instance(api).await),

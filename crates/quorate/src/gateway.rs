@@ -221,7 +221,8 @@ impl Door {
     }
 }
 
-/// Starts the tasks that keep a gateway and a region informed of each other.
+/// Starts a gateway's background tasks for one region: they follow its nodes and endpoints, and register the gateway in its
+/// catalog.
 fn follow(
     region: &GatewayRegion,
     relay: &Relay,
@@ -261,7 +262,7 @@ fn follow_metrics(metrics: &Arc<Metrics>, histories: &[(GatewayRegion, Arc<Metri
     }
 }
 
-/// The services and the relays of some regions.
+/// A running gateway: the API services and TCP relays of its regions.
 pub(crate) struct Gateway {
     /// The backends to which the API listener routes requests.
     pub(crate) backends: Backends,

@@ -85,7 +85,7 @@ pub(crate) fn of_stopped(layout: &Layout, config: &Config) -> String {
     )
 }
 
-/// A line for each engine that is missing, and for Aurora if it cannot run.
+/// A warning line for each engine that is not installed, and for Aurora if it cannot run.
 fn lacks(layout: &Layout, config: &Config) -> String {
     let mut findings = doctor::engines(layout, config);
     findings.push(doctor::aurora());

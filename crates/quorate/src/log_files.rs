@@ -84,7 +84,7 @@ fn cluster_logs(layout: &Layout, of: &str, id: &str, cluster: &Cluster) -> Vec<(
     logs
 }
 
-/// The logs that the engine of a member may have, whichever it is.
+/// The log files that a member's engine may have written, for every kind of engine.
 fn engine_logs(node: &NodeId, member: &Path) -> impl Iterator<Item = (String, PathBuf)> {
     EngineLog::ALL.into_iter().map(move |log| {
         let path = log.below(member);
@@ -109,7 +109,7 @@ fn cache_logs(layout: &Layout, cache: &Cache) -> Vec<(String, PathBuf)> {
     logs
 }
 
-/// The last lines of a log, and where it ended.
+/// The last lines of a log file, and the offset of its end.
 pub(crate) fn tail(path: &Path, lines: usize) -> anyhow::Result<(Vec<String>, u64)> {
     let mut file = File::open(path).with_context(|| format!("cannot read {}", path.display()))?;
     let end = file.metadata()?.len();

@@ -40,10 +40,10 @@ use crate::old_data::encrypt_old_data;
 use crate::older_disk::check_disk;
 use crate::shutdown::NodeStop;
 
-/// Under this key a node's session reports the generation of its token, as four bytes.
+/// The key in a node's session for its join token's generation (renewal count), stored as four bytes.
 pub(crate) const GENERATION_KEY: &str = "generation";
 
-/// Pause before the catalog is tried again at the start.
+/// The delay between attempts to reach the catalog at startup.
 const RETRY: Duration = Duration::from_millis(100);
 
 /// This node's identity, address, encryption keys and RPC client.
@@ -58,7 +58,7 @@ pub(crate) struct Own {
 }
 
 impl Own {
-    /// The owner of the region's resources.
+    /// The AWS account and region that this node's resources belong to.
     pub(crate) fn owner(&self, config: &Config) -> ResourceOwner {
         ResourceOwner {
             region: self.info.id.zone().region(),
@@ -261,7 +261,8 @@ pub(crate) async fn run(
         done = work => { shut_down(tasks, replica.as_ref(), &own).await; return done; }
         stopped = stopped_log(replica.as_ref(), &segments, &dynamodb) => stopped,
     };
-    // The node's lease runs out meanwhile. Engines end with this process at the latest: their guard processes kill them.
+    // The node's lease expires during shutdown. Engines end with this process at the latest, because their supervisors (guards)
+    // kill them.
     tasks.abort_all();
     store.find_cause(&folder).await.context(why.clone())?;
     bail!("this node's {why}")

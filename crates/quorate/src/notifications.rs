@@ -99,7 +99,7 @@ impl Publisher for Events {
         else {
             return Ok(None);
         };
-        // Read before the search, so that the cursor passes no event that comes in between.
+        // Note the newest event before the search, so that the delivery cursor skips no event that arrives meanwhile.
         let last = view
             .table::<Event>()?
             .iter()
@@ -125,7 +125,7 @@ impl Publisher for Events {
             },
             message,
         )?;
-        // The cursor passes unwanted events too, or a wider filter would publish them later.
+        // Advance the delivery cursor past filtered-out events too. Otherwise widening the filter would publish old events.
         Ok(found.or(last.map(|last| (last, Vec::new()))))
     }
 

@@ -58,7 +58,7 @@ struct Services {
 }
 
 impl Services {
-    /// The names for the certificate; none without proxies.
+    /// The DNS names and IP addresses for the DB proxies' TLS certificate; empty without proxies.
     fn certificate_names(&self) -> anyhow::Result<Vec<String>> {
         let proxies = self.region.remote.catalog().view().list::<Proxy>()?;
         let addresses = proxies.iter().flat_map(|it| {
@@ -78,7 +78,7 @@ impl Services {
             .collect())
     }
 
-    /// Has the region sign a certificate whenever its names change, and before it expires.
+    /// Has the region sign the DB proxies' TLS certificate whenever its names change, and before it expires.
     async fn renew_certificates(self) {
         let every = Duration::from_millis(self.config.tls_renew_every_ms);
         let mut changes = self

@@ -10,7 +10,7 @@ use quorate_control::{Catalog, CatalogError, retry};
 use quorate_rds::clusters::model::{Cluster, ClusterMember};
 use quorate_rds::clusters::records;
 
-/// Resumes a region's paused members when the relay reports waiting connections. Runs until the relay is gone.
+/// Resumes a region's paused Aurora instances when the relay reports waiting connections. Runs until the relay is gone.
 pub(crate) async fn answer_knocks(
     mut knocks: Receiver<(RegionName, String)>,
     own: RegionName,

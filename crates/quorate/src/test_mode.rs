@@ -1,4 +1,4 @@
-//! Test mode's part of a gateway, with the reset of one key's tables.
+//! Wires test mode into a gateway, including the reset that deletes one access key's tables.
 
 use quorate_dynamodb::api::table_prefix;
 use quorate_gateway::front_door::{KeyReset, TestMode};

@@ -16,7 +16,7 @@ pub(crate) struct RegionArgs {
     pub(crate) command: RegionCommand,
 }
 
-/// The folder that a region was made in, which has its certificate authority.
+/// Options that select a region, and the data folder that has its certificate authority.
 #[derive(Debug, Args)]
 pub(crate) struct OfficeOptions {
     #[command(flatten)]

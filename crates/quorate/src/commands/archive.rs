@@ -240,7 +240,7 @@ async fn fetch(
     };
     let layout = args.show.data.layout()?;
     let region = GatewayRegion::follow(&layout, &layout.pick_region(args.show.region.clone())?)?;
-    // Back up the catalog first: a new region may not have its history in the archive yet.
+    // Back up the catalog first: the archive may have no record of a new region yet.
     flush(&region).await;
     let own = load_config(&layout, args.config.as_deref())?.archive;
     let own = Archive::open(&own.unwrap_or_else(|| ArchiveConfig::Folder(layout.archive())))?;

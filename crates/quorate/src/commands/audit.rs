@@ -8,7 +8,7 @@ use quorate_wire::client::text;
 use crate::cli::AuditArgs;
 use crate::table::{print_json, print_table};
 
-/// Prints the records, oldest first.
+/// Prints the audit trail's records, oldest first.
 pub(crate) async fn audit(args: AuditArgs) -> anyhow::Result<()> {
     let filters = [
         ("Username", args.user),

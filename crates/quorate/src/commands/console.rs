@@ -13,7 +13,7 @@ use super::env::gateway_of;
 use crate::cli::ConsoleArgs;
 use crate::table::say;
 
-/// Prints the link, and opens it where there is a browser.
+/// Prints a sign-in link to the web console, and opens it if there is a browser.
 pub(crate) async fn console(args: ConsoleArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     let (mut client, mut tls) = gateway_of(&layout, layout.pick_region(None)?).await?;
@@ -29,7 +29,7 @@ pub(crate) async fn console(args: ConsoleArgs) -> anyhow::Result<()> {
         format!("the gateway at {api} gave no link (`quorate doctor` shows whether it runs)")
     })?;
     let Ticket { ticket, valid_s } = serde_json::from_slice(&answer)?;
-    // Browsers send no fragment, so the ticket reaches no log.
+    // Put the sign-in ticket in the URL's fragment: browsers do not send that, so it reaches no log.
     let link = format!("{}/#ticket={ticket}", tls.url(api, args.tls));
     say(&link);
     eprintln!("This link works once, within {} minutes.", valid_s / 60);

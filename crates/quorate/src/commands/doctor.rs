@@ -13,7 +13,7 @@ use crate::table::{print_json, say};
 
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
-/// Prints all findings. The exit status is 1 if one of them keeps Quorate from working.
+/// Prints the results of `quorate doctor`'s checks. The exit status is 1 if a problem keeps Quorate from working.
 pub(crate) async fn doctor(args: DoctorArgs) -> anyhow::Result<ExitCode> {
     let mut config = load_config(&args.data.layout()?, args.config.as_deref())?;
     config.api = args.api.unwrap_or(config.api);

@@ -28,7 +28,8 @@ use crate::table::{print_json, say};
 
 const OWN_REGIONS: &[&str] = &["us-east-1", "eu-west-1"];
 
-/// Runs a drill. Its exit status: 0 when every promise was kept, 1 when one was not, 2 when it could not be run.
+/// Runs a fault-injection drill. The exit status is 0 if all guarantees held, 1 if one was violated, and 2 if the drill could not
+/// run.
 pub(crate) async fn drill(args: DrillArgs) -> anyhow::Result<ExitCode> {
     match args.command {
         DrillCommand::MultiAz(args) => failover(&args, |region| region).await,

@@ -22,9 +22,9 @@ use crate::gateways::{self, GatewayRecord};
 use crate::greeting::shell_word;
 use crate::table::say;
 
-/// Has the aws command line go to the endpoint whatever its version. Version 1 sends `rds` in us-east-1 to
-/// rds.amazonaws.com unless the option is given (its overridesslcommonname.py), and versions before 1.29 and 2.13
-/// do not read `AWS_ENDPOINT_URL` at all. An option that the user gives comes later, and so wins.
+/// A shell function that makes every version of the aws command line use Quorate's endpoint. Version 1 sends `rds` in us-east-1 to
+/// rds.amazonaws.com unless `--endpoint-url` is given (its overridesslcommonname.py). Versions before 1.29 and 2.13 ignore
+/// `AWS_ENDPOINT_URL`. A user's own `--endpoint-url` comes later, and so wins.
 const AWS_FUNCTION: &str = r#"aws() { command aws --endpoint-url "$AWS_ENDPOINT_URL" "$@"; }
 [ -z "${BASH_VERSION-}" ] || export -f aws"#;
 
@@ -69,7 +69,8 @@ pub(crate) async fn env(args: &EnvArgs) -> anyhow::Result<()> {
         say(&format!("export {name}={value}"));
     }
     if let Some(file) = bundle.as_deref().map(shell_word) {
-        // The shell may be outside this container or host. Go's SDK fails on a missing bundle even without TLS.
+        // Export the CA bundle only if the shell can read it: it may be on another host. Go's SDK fails on a missing bundle even
+        // without TLS.
         say(&format!("[ ! -r {file} ] || export AWS_CA_BUNDLE={file}"));
     }
     // A session token of another account, still set in this shell, would be sent along and refused.
@@ -144,7 +145,8 @@ pub(super) async fn gateway_of(
         (Some(running), Ok(credentials)) if !is_deleted(layout, &region, &credentials).await? => {
             (running.api, running.tls, credentials)
         }
-        // The output is often used on another host. For a gateway on 0.0.0.0, only the catalog has such an address.
+        // The printed endpoint is often used on another host. If the gateway listens on 0.0.0.0, only the catalog knows a routable
+        // address.
         (Some(running), _) if running.is_alive() && !running.api.ip().is_loopback() => (
             running.api,
             running.tls,

@@ -22,7 +22,7 @@ use crate::{greeting, node, priority, shutdown};
 
 const SERVICE_FOLDER: &str = "/var/lib/quorate-host";
 
-/// Creates or joins a region if it is asked to, and runs this host's part of it.
+/// Runs `quorate host`: creates or joins a region if asked to, then runs this host's node and gateway.
 pub(crate) async fn host(args: HostArgs) -> anyhow::Result<()> {
     ensure!(!args.data.test, "only `quorate up` has a test mode");
     let layout = if args.service {
@@ -99,7 +99,7 @@ fn create(layout: &Layout, args: &HostArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The command that runs a host like this one, with `options`.
+/// Formats a `quorate host` command line with `options`, for the user to paste on another host.
 pub(super) fn host_command(layout: &Layout, options: &str) -> String {
     if layout.root().as_os_str() == SERVICE_FOLDER {
         format!("sudo quorate host{options} --service")
@@ -132,7 +132,7 @@ fn read_invitation() -> anyhow::Result<Invitation> {
     Invitation::parse(&String::from_utf8_lossy(&text))
 }
 
-/// The host that has made the region gives it a first access key, and the archive's key.
+/// Creates a new region's first access key, and the encryption key of its backup archive.
 async fn make_keys(layout: &Layout, config: &Config) -> anyhow::Result<()> {
     let region = GatewayRegion::follow(layout, &layout.pick_region(None)?)?;
     if !layout.ca(region.name()).exists() {
@@ -153,7 +153,8 @@ async fn make_keys(layout: &Layout, config: &Config) -> anyhow::Result<()> {
         )
         .await;
     }
-    // Create the archive's key even without an archive: it decrypts the certificate authority if this host is lost.
+    // Create the archive's encryption key even without an archive. If this host is lost, it decrypts the certificate authority's
+    // key.
     if let Err(error) = give_key(layout, &region).await {
         tracing::warn!(%error, "the archive has no key: run `quorate region archive-key`");
     }

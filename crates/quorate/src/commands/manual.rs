@@ -19,7 +19,7 @@ pub(crate) fn completions(shell: Shell) -> anyhow::Result<()> {
 
 /// Writes a man page for each command.
 pub(crate) fn manual(folder: &Path) -> anyhow::Result<()> {
-    // Manuals are for everyone to read, unlike what else Quorate writes.
+    // Make man pages world-readable, unlike Quorate's other files.
     nix::sys::stat::umask(nix::sys::stat::Mode::from_bits_truncate(0o022));
     std::fs::create_dir_all(folder)
         .and_then(|()| clap_mangen::generate_to(Cli::command(), folder))

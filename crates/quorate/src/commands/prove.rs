@@ -98,7 +98,7 @@ fn width() -> usize {
     columns.filter(|columns| *columns > 0).unwrap_or(WIDTH)
 }
 
-/// The table and its notes.
+/// Formats the results of `quorate prove` as a table with notes.
 fn text(proof: &Proof, width: usize) -> String {
     let wide = table(proof, 1);
     let fits = wide.lines().all(|line| line.len() <= width);

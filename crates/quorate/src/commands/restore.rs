@@ -76,7 +76,7 @@ pub(crate) async fn restore(args: RestoreArgs) -> anyhow::Result<()> {
     followed
 }
 
-/// Makes this folder the first host's, and prints the command for each host.
+/// Makes this data folder that of the restored region's first host, and prints the command that starts each host.
 fn invite_hosts(layout: &Layout, restoration: &Restoration, config: &Config) -> anyhow::Result<()> {
     let name = &restoration.region;
     let map = load_map(layout, name)?;

@@ -1,4 +1,4 @@
-//! `sentinels`: what a client that speaks Sentinel's protocol has to know. Such a client needs no relay.
+//! `sentinels`: prints the addresses and the login for clients of Redis Sentinel. Such clients bypass the gateway's relay.
 
 use std::net::SocketAddr;
 
@@ -20,9 +20,9 @@ struct SentinelsOutput {
 #[derive(Serialize)]
 struct RegionSentinels {
     region: RegionName,
-    /// The account that may ask Sentinels, and nothing else.
+    /// The Redis ACL user that may only query Sentinel.
     user: &'static str,
-    /// None while there is no Sentinel.
+    /// The password for querying Sentinel; `None` while no Sentinel runs.
     password: Option<String>,
     sentinels: Vec<SentinelRow>,
 }

@@ -60,7 +60,7 @@ fn join_node(layout: &Layout, token: &Path) -> anyhow::Result<(PathBuf, bool)> {
     };
     let folder = layout.node(node);
     let file = folder.join("identity");
-    // A renewed token takes the place of the one before.
+    // A renewed join token replaces the previous one.
     let renewed = Identity::load(&file).is_ok_and(|known| known.generation < identity.generation);
     let is_new = renewed || !file.exists();
     if is_new {
@@ -79,7 +79,7 @@ fn join_node(layout: &Layout, token: &Path) -> anyhow::Result<(PathBuf, bool)> {
     Ok((folder, is_new))
 }
 
-/// The folder of the node that joined here before.
+/// The folder of the node that has already joined from this data folder.
 pub(super) fn only_node(layout: &Layout) -> anyhow::Result<PathBuf> {
     let mut folders = Vec::new();
     for region in layout.regions() {
@@ -132,7 +132,7 @@ pub(crate) async fn gateway(args: GatewayArgs) -> anyhow::Result<()> {
     run_gateway(&layout, &config, key, shutdown::on_signals()?).await
 }
 
-/// Serves the regions that the folder has joined, until `stop`.
+/// Runs a gateway for the regions that the data folder has joined, until `stop`.
 pub(super) async fn run_gateway(
     layout: &Layout,
     config: &Config,

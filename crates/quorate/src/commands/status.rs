@@ -17,7 +17,7 @@ use crate::table::{print_json, print_table, say};
 #[derive(Serialize)]
 struct StatusOutput {
     regions: Vec<RegionStatus>,
-    /// Whether this host's gateway has connections reach databases without a relay; none without a gateway.
+    /// Whether this host's gateway passes connections straight to the engines, without relaying them; `None` without a gateway.
     direct_connections: Option<bool>,
 }
 
@@ -58,8 +58,8 @@ pub(crate) async fn show_status(args: ShowArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Prints a region's status. `shared` is the address of those endpoints that have none of their own. Only a host with a gateway
-/// knows it.
+/// Prints a region's status. `shared` is the IP address of endpoints that have none of their own. Only a host with a gateway knows
+/// it.
 fn show(region: &RegionStatus, shared: Option<IpAddr>) {
     say(&format!(
         "{}: catalog led by {} (term {})\n",

@@ -18,7 +18,7 @@ use crate::table::{print_json, print_table, say};
 
 /// The minimum time between the two status reports from which a log's growth rate is computed.
 const RATE_OVER_MS: u64 = 1_000;
-/// The timeout for the second report. A writer's node reports several times a second, unless it is down.
+/// The timeout for a second status report of the volume. The writer's node reports several times a second, unless it is down.
 const RATE_WITHIN: Duration = Duration::from_secs(5);
 /// The polling interval.
 const ASK_EVERY: Duration = Duration::from_millis(200);
@@ -95,7 +95,8 @@ async fn find(region: &GatewayRegion, cluster: &str) -> anyhow::Result<Option<Cl
     Ok(volumes.into_iter().find(|v| v.cluster == cluster))
 }
 
-/// Polls for a second report, and adds the log's growth rate. Without that report or a writer, the status has no rate.
+/// Adds the growth rate of a volume's log, computed from a second status report. Without that report or a writer, the rate stays
+/// unset.
 async fn with_rate(region: &GatewayRegion, first: ClusterVolume) -> anyhow::Result<ClusterVolume> {
     let Some(before) = first.log else {
         return Ok(first);

@@ -21,12 +21,12 @@ const LINES_MAX: usize = 2_000;
 #[derive(Serialize)]
 struct Run {
     kind: String,
-    /// `running`, `kept`, `broken` or `not-run`.
+    /// The drill's state: `running`, `kept` (the guarantees held), `broken` or `not-run`.
     state: &'static str,
     lines: Vec<String>,
 }
 
-/// The drills of one data folder.
+/// Runs the console's fault-injection drills on the regions of one data folder.
 pub(super) struct Drills {
     layout: Layout,
     config: Option<PathBuf>,
@@ -43,7 +43,7 @@ impl Drills {
         }
     }
 
-    /// Starts a drill, and returns.
+    /// Starts a fault-injection drill in the background.
     pub(super) fn start(&self, kind: &str, fault: &str, board: &Board) -> anyhow::Result<()> {
         let fault: Fault = fault.parse().map_err(anyhow::Error::msg)?;
         let mut command = Command::new("/proc/self/exe");

@@ -22,7 +22,7 @@ use crate::log_files;
 
 const LOG_LINES: usize = 200;
 
-/// The console's view of one gateway, and the actions that it offers.
+/// The web console's access to one gateway: its state, and the actions that it offers.
 pub(crate) struct LiveSite {
     layout: Layout,
     regions: Vec<GatewayRegion>,

@@ -24,7 +24,7 @@ impl Record for Cut {
     const VERSION: u32 = 1;
 }
 
-/// Partitions a region from others, and reports what is affected.
+/// Cuts a region's links to other regions for an FIS fault, and describes what is affected.
 pub(super) async fn isolate(
     own: &Reach,
     others: &[RegionName],

@@ -30,12 +30,12 @@ impl Record for Outage {
     const VERSION: u32 = 1;
 }
 
-/// The key under which a node reports that it carries out an outage.
+/// The key in a node's session under which it confirms a simulated power outage.
 pub(super) fn report_key(id: &str) -> String {
     format!("fis/outage/{id}")
 }
 
-/// Begins an outage. Returns once each live node of the zone has stopped the group's engines.
+/// Begins a simulated power outage of a cache in one zone. Returns once each live node of the zone has frozen the cache's engines.
 pub(super) async fn begin(
     reach: &Reach,
     hold: &Hold,
@@ -61,7 +61,7 @@ pub(super) async fn begin(
     })
 }
 
-/// Ends an outage. Returns once no live node keeps the engines frozen.
+/// Ends a simulated power outage. Returns once no live node keeps the engines frozen.
 pub(super) async fn end(reach: &Reach, id: &str) -> Result<(), Trouble> {
     let txn = Txn::new().discard::<Outage>(id);
     reach.remote.catalog().commit(txn).await?;
@@ -74,7 +74,7 @@ pub(super) async fn end(reach: &Reach, id: &str) -> Result<(), Trouble> {
     })
 }
 
-/// Waits for the live nodes to confirm. Returns one that has not by the timeout.
+/// Waits until all live nodes have confirmed a simulated outage's start or end. Returns a node that has not done so by the timeout.
 async fn late_node(
     reach: &Reach,
     is_late: impl Fn(&Session) -> bool,

@@ -1,7 +1,7 @@
-//! A node's part in an outage: it freezes one group's engines, and kills them when the power returns.
+//! Simulates a power outage on a node: freezes one replication group's engines, and kills them when the outage ends.
 //!
-//! A frozen engine is silent like a host without power, and its agent cannot restart it. The kill loses its memory, as the
-//! power would have. Agents and Sentinels know nothing of this, and do what they do after any crash.
+//! A frozen engine is silent like a host without power, and its agent cannot restart it. The kill loses its memory, as a power loss
+//! would. Agents and Sentinels know nothing of this, and react as after any crash.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -27,9 +27,9 @@ struct PowerSwitch {
     /// The folder of the node's cache members.
     caches: PathBuf,
     lease: Lease,
-    /// When each ordered outage was first seen.
+    /// When this node first saw each requested outage.
     seen: BTreeMap<String, Instant>,
-    /// The resource id of each outage that is in force.
+    /// The replication group's resource id for each active outage.
     held: BTreeMap<String, String>,
 }
 

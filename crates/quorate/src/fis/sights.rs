@@ -1,4 +1,4 @@
-//! The view that experiments have of a region: the figures of `quorate status`.
+//! Observes a region for FIS experiments, from the data of `quorate status`.
 
 use quorate_dynamodb::survey::{Surveyor, TableSurvey};
 use quorate_fis::{Kind, Sight, Trouble};
@@ -10,7 +10,7 @@ use crate::fis::world::Reach;
 
 /// A member in one of these states has not recovered from a fault.
 const UNSETTLED: [&str; 3] = ["rebooting", "failing-over", "starting"];
-/// The age of the oldest waiting write, below which a region has caught up.
+/// A region has caught up if its oldest unreplicated write is younger than this.
 const CAUGHT_UP_MS: u64 = 1_000;
 
 /// Observes, for an FIS experiment, the state of a DB instance, a cluster or a replication group. An instance of a cluster is

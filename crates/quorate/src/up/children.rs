@@ -64,7 +64,7 @@ impl Restart {
     }
 }
 
-/// The nodes that a command is for.
+/// Selects the nodes that a zone command applies to.
 pub(crate) enum Nodes {
     All,
     Zone(ZoneName),
@@ -110,7 +110,7 @@ impl Children {
         }
     }
 
-    /// Starts every node that does not run.
+    /// Starts every node that is not running.
     pub(crate) async fn start_all(&self) -> anyhow::Result<()> {
         let mut nodes = self.nodes.lock().await;
         for (node, child) in nodes.iter_mut() {
@@ -119,8 +119,8 @@ impl Children {
         Ok(())
     }
 
-    /// Starts a node unless it runs. One that was just killed is waited for: it shows as ended before its last
-    /// thread has, and only then can it be reaped.
+    /// Starts a node unless it is running. Waits for one that was just killed: it can be reaped only after its last thread has
+    /// exited.
     async fn start_node(&self, node: &NodeId, slot: &mut Option<Child>) -> anyhow::Result<()> {
         if let (Some(pid), Some(child)) = (pid(slot), slot.as_mut()) {
             if runs(pid) {
@@ -205,7 +205,7 @@ impl Children {
         self.struck.lock().expect("no holder panics")
     }
 
-    /// All nodes, without their engines and mounts.
+    /// The state of each node's process; engines and mounts are not listed.
     pub(crate) async fn states(&self) -> Vec<ZoneRow> {
         let mut nodes = self.nodes.lock().await;
         let row = |(node, child): (&NodeId, &mut Option<Child>)| {

@@ -30,9 +30,9 @@ use crate::up::moto::Moto;
 use crate::up::scripts::run_scripts;
 use crate::{example, greeting};
 
-/// Pause before a region's catalog is tried again at the start.
+/// The delay between attempts to reach a region's catalog at startup.
 const RETRY: Duration = Duration::from_millis(20);
-/// Longest wait for the nodes' reports at the start.
+/// The timeout at startup for the nodes to report their engines.
 const HOSTS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The parts of a `quorate up` that outlast a reset.
@@ -146,11 +146,11 @@ impl Site {
         running.is_starting = true;
         layout.save_running(&running)?;
         if self.config.is_for_tests {
-            // Finish the setup before serving: test suites begin as soon as the port is open.
+            // Finish the regions' setup before serving: test suites begin as soon as the port is open.
             self.set_up(regions).await?;
             switch.connect(backends);
         } else {
-            // Serve before the setup: a region without a quorum must not keep the others from serving.
+            // Serve before the regions' setup ends: a region without a quorum must not keep the others from serving.
             switch.connect(backends);
             self.set_up(regions).await?;
         }
@@ -220,8 +220,8 @@ pub(crate) async fn give_key(layout: &Layout, region: &GatewayRegion) -> anyhow:
     close_key(layout)
 }
 
-/// Waits until every node has reported which engines its host has, so that the first instance can be placed; bounded, since a
-/// zone that was killed before may stay away.
+/// Waits until every node has reported its host's engines, so that the first instance can be placed. It has a timeout, since a
+/// killed zone may stay down.
 async fn hosts_known(region: &GatewayRegion) {
     let view = region.remote.catalog().view().clone();
     let nodes = region.identity.map.nodes.len();

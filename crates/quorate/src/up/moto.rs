@@ -18,7 +18,8 @@ use quorate_installation::processes::{kill_family, runs};
 const PROGRAM: &str = "moto_server";
 const TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_EVERY: Duration = Duration::from_millis(20);
-/// Runs its arguments, and kills its process group when standard input ends. So moto ends with `up`, however that ends.
+/// A shell script that runs its arguments, and kills its process group when standard input closes. So moto exits with `quorate up`,
+/// even after SIGKILL.
 const TIED_TO_INPUT: &str =
     r#"exec 3<&0; { read -r _ <&3; kill -s KILL 0; } & exec "$@" </dev/null"#;
 

@@ -23,7 +23,7 @@ use crate::up::container::has_own_network;
 use crate::up::life::{End, Site};
 use crate::up::moto::Moto;
 
-/// How long the threads of an incarnation of the regions may take to end.
+/// The timeout for the regions' threads to exit at a stop or a test mode reset.
 const END_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs regions and a gateway until they are to stop.
@@ -170,7 +170,8 @@ async fn run_in(
     Ok(serving.await?)
 }
 
-/// Each incarnation of the regions has a runtime of its own, so that none of its tasks can reach the nodes of the next one.
+/// Runs the regions, and restarts them after each test mode reset. Each start gets its own Tokio runtime, so that no old task
+/// reaches the new nodes.
 async fn live_with_resets(site: &Arc<Site>, stop: &CancellationToken) -> anyhow::Result<()> {
     loop {
         let living = site.clone();

@@ -1,5 +1,4 @@
-//! The commands that move an Aurora reader's mount to newer views of the volume, or promote it. Only PostgreSQL's readers use
-//! them.
+//! The commands that move an Aurora reader's mount to a later LSN of the volume, or promote it. Only PostgreSQL's readers use them.
 
 use std::sync::{Arc, Weak};
 use std::time::Instant;

@@ -1,4 +1,4 @@
-//! The volume or the views behind a mount.
+//! The storage behind a FUSE mount: the writable volume, or read-only views of it at fixed LSNs.
 
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
@@ -18,7 +18,7 @@ use super::process::tell;
 
 /// The progress message while a reader opens the volume without a writer.
 const SURVEYED: &str = "waiting for three segments of each protection group to report their state";
-/// How long a read view waits for its segments.
+/// The timeout for opening a read-only view of the volume from its segments.
 pub(super) const VIEW_WITHIN: Duration = Duration::from_secs(20);
 const RECENT_VIEW_WITHIN: Duration = Duration::from_secs(1);
 
@@ -35,10 +35,11 @@ pub(super) struct State {
     pub(super) overlay: Weak<Overlay>,
     mounted: Option<Mounted>,
     pub(super) follower: Option<Arc<Follower>>,
-    /// The newer view of the volume that the reader will switch to, and the reader's last local write before that view was
+    /// The read-only view at a later LSN that the reader will switch to, and the reader's last local write before that view was
     /// opened.
     pub(super) next_view: Option<(FileSystem, Stamp)>,
-    /// The files of the volume that was opened for writing in a promotion, until the reader's files replace them.
+    /// During a reader's promotion: the volume's file system, opened for writing, until the reader's own files replace its
+    /// contents.
     pub(super) sealed: Option<FileSystem>,
 }
 
@@ -91,8 +92,8 @@ impl Storage {
         }
     }
 
-    /// Opens a read view, preferably one with the latest checkpoint. The agent may just have waited for a checkpoint, of which
-    /// segments learn with the writer's next heartbeat. An older view works too, with more log to replay.
+    /// Opens a read-only view of the volume, preferably at the latest checkpoint. Segments learn of a checkpoint only with the
+    /// writer's next heartbeat, and the agent may just have waited for one. An older view works too, with more log to replay.
     async fn open_recent_view(&self, id: u64) -> Result<VolumeView, PagesError> {
         let caller = &self.caller;
         let layout = &self.spec.layout;

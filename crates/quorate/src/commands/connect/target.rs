@@ -6,7 +6,7 @@ use serde_json::Value;
 use quorate_installation::client::{ApiClient, Call, Refusal};
 use quorate_wire::client::{at, from_xml, text};
 
-/// One kind of resource, and the paths into its description.
+/// A kind of resource that `connect` supports, and where its Describe response has the endpoints.
 struct Kind {
     prefix: &'static str,
     /// The resource's name in the API, such as `DBInstance`, whose action is `DescribeDBInstances`.
@@ -29,7 +29,7 @@ const KINDS: [Kind; 5] = [
     Kind { prefix: "cache", noun: "ServerlessCache", id: "ServerlessCacheName", writer: &["Endpoint"], reader: &["ReaderEndpoint"] },
 ];
 
-/// A resource and one of its endpoints.
+/// The database or cache that `connect` opens: its Describe response, and the chosen endpoint.
 pub(super) struct Target {
     described: Value,
     pub(super) host: String,
@@ -114,7 +114,7 @@ impl Target {
         })
     }
 
-    /// A field of the resource's description, unless that is missing or empty.
+    /// A field of the resource's Describe response, unless it is missing or empty.
     pub(super) fn member(&self, path: &str) -> Option<String> {
         Some(text(&self.described, path)).filter(|text| !text.is_empty())
     }
@@ -123,7 +123,8 @@ impl Target {
         text(&self.described, flag) == "true"
     }
 
-    /// The master user's password, if RDS manages it. A cluster's member has the cluster's, and a replica its source's.
+    /// The master user's password, if RDS manages it. A cluster's instance uses the cluster's password, and a replica that of its
+    /// source.
     pub(super) async fn password(&self, api: &ApiClient) -> anyhow::Result<Option<String>> {
         if let Some(arn) = self.member("MasterUserSecret.SecretArn") {
             let answer: Value = serde_json::from_slice(&api.call(Call::secret_value(&arn)).await?)?;

@@ -18,9 +18,9 @@ use crate::cli::AddArgs;
 use crate::engines::{Found, HostEngines};
 use crate::table::say;
 
-/// The refresh interval of a layer's progress on a terminal.
+/// The interval between updates of an image layer's download progress on a terminal.
 const SHOW_EVERY: Duration = Duration::from_millis(200);
-/// The length of the digest prefix that names a folder.
+/// The number of characters of an image's digest that name its folder.
 const DIGEST_LENGTH: usize = 16;
 
 /// Adds the engines found in a registry's image, an image file, or a root file system.
@@ -66,7 +66,7 @@ fn login(user: String) -> anyhow::Result<(String, String)> {
 struct Adding<'a> {
     layout: &'a Layout,
     engines: &'a HostEngines,
-    /// Whether database engines get a trial run before they are added.
+    /// Whether database engines are started and replicated as a test before they are added.
     tries: bool,
 }
 

@@ -25,7 +25,7 @@ pub(crate) async fn engine(args: EngineArgs) -> anyhow::Result<()> {
     }
 }
 
-/// The host's folder, and the engines that it has.
+/// Opens the host's data folder, and its list of engines.
 fn open(host: &EngineOptions, config: &Config) -> anyhow::Result<(Layout, HostEngines)> {
     let layout = host.data.layout()?;
     let account = EngineAccount::resolve(Some(&config.engine_account))?;

@@ -18,7 +18,7 @@ use super::open;
 use crate::cli::{AddedName, EngineOptions};
 use crate::table::say;
 
-/// How long a region may take to say what it has.
+/// The timeout for listing a region's resources.
 const ANSWER_WAIT: Duration = Duration::from_secs(10);
 
 /// Removes an engine that was added.
@@ -70,7 +70,7 @@ pub(super) async fn remove(
     Ok(())
 }
 
-/// The resources that use this version and have a member on this host.
+/// The resources that run this engine version on this host.
 async fn users(
     layout: &Layout,
     region: &RegionName,

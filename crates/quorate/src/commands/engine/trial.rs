@@ -58,8 +58,8 @@ pub(super) async fn try_root(
     Ok(limits)
 }
 
-/// Gives each cache engine a trial run. One that fails is added with a warning, so that it does not keep out the databases of its
-/// root.
+/// Test-runs each cache engine of a root file system. One that fails is added with a warning, so that the databases there can still
+/// be added.
 async fn try_caches(bench: &TrialBench, root: &EngineRoot) -> anyhow::Result<()> {
     let note = |name: String, tried: Result<(), TrialError>| {
         if let Err(error) = tried {
@@ -82,7 +82,7 @@ fn refusal(name: &str, error: &TrialError) -> anyhow::Error {
 }
 
 fn bench(layout: &Layout, engines: &HostEngines) -> anyhow::Result<TrialBench> {
-    // The name only stands in a certificate that is thrown away.
+    // Any region name will do: it appears only in a temporary certificate.
     let issuer = EngineIssuer::temporary(&"us-east-1".parse()?)?;
     let pem = |issued: IssuedCertificate| TlsPem {
         cert: issued.chain_pem,

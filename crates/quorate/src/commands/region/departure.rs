@@ -31,7 +31,8 @@ pub(super) async fn stay(options: &OfficeOptions, node: &NodeId) -> anyhow::Resu
     Ok(())
 }
 
-/// Moves the node's members, segments and partitions to other nodes. Returns when nothing is left.
+/// Drains a node: moves its database and cache members, volume segments and table partitions to other nodes. Returns when none is
+/// left.
 pub(super) async fn drain(options: &OfficeOptions, node: &NodeId) -> anyhow::Result<()> {
     let (office, region) = Office::connect(options).await?;
     empty(&office, &region, node).await

@@ -63,7 +63,8 @@ pub(super) async fn replace(
     let map = office.map.clone();
     let known = office.map.nodes.iter_mut().find(|known| known.id == *node);
     let known = known.with_context(|| format!("{} has no node {node}", map.region))?;
-    // After `region survive` the lost node is no voter, so replacing it does not need the other voters.
+    // After `region survive` has cut the region down to one zone, the lost node has no Raft vote. Replacing it then needs no other
+    // voter.
     let home = region
         .remote
         .catalog()

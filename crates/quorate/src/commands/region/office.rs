@@ -39,7 +39,8 @@ impl Office {
         Ok(Office { layout, map })
     }
 
-    /// As `open`, with the running region, and with the nodes that other hosts have added, moved or removed.
+    /// Opens the data folder as `open` does, and connects to the running region. Fetches changes of nodes that other hosts have
+    /// made.
     pub(super) async fn connect(
         options: &OfficeOptions,
     ) -> anyhow::Result<(Office, GatewayRegion)> {
@@ -73,7 +74,7 @@ impl Office {
         Ok((office, region))
     }
 
-    /// The certificate authority: from this folder, or else from the catalog, by the archive's key.
+    /// Loads the certificate authority from this folder, or else decrypts the catalog's copy with the archive's encryption key.
     pub(super) async fn ca(&self) -> anyhow::Result<CertificateAuthority> {
         let name = &self.map.region;
         if self.layout.ca(name).exists() {
@@ -146,7 +147,7 @@ impl Office {
         Ok(())
     }
 
-    /// The process that was named; a node must be one of the region.
+    /// The node, gateway or linked region that the options name. A node must belong to this region.
     pub(super) fn role(&self, of: ProcessOption) -> anyhow::Result<PeerRole> {
         if let Some(node) = of.node {
             self.map

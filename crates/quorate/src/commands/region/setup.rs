@@ -13,7 +13,7 @@ use crate::cli::{OfficeOptions, ProcessOption};
 use crate::commands::region::office::{Office, hand_out};
 use crate::table::say;
 
-/// Makes a region's layout.
+/// Creates a region's certificate authority and its list of nodes.
 pub(super) fn create(layout: &Layout, region: RegionName, nodes: &[String]) -> anyhow::Result<()> {
     ensure!(
         !layout.region_map(&region).exists(),
