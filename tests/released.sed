@@ -5,5 +5,12 @@ s/Restorable moments/Restore window/
 s|Moment, in Asia/Seoul|Restore time (Asia/Seoul)|
 s/Days to keep backups/Backup retention period in days/
 
+# Words of messages that the releases' tests match, with today's.
+s/"cannot judge/"cannot evaluate/
+s/disk has no room"/disk has no space"/
+s/"Mode for tests"/"Test mode"/
+s/"are not sealed"/"are not encrypted"/
+s/"Make room"/"Free up space"/
+
 # The plugin that knows this mark is off, and so nothing is run twice anyway.
 s/pytest\.mark\.flaky(reruns=0),//
