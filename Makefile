@@ -22,7 +22,7 @@ CHECKS = $(UNDER_TEST) PYTHONPATH=tests scripts/in-memory $(PYTHON) -m checks $(
 # Clippy's driver compiles as the compiler does and lints meanwhile, so that nothing is read a second time for its lints.
 LINTED = RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings
 
-.PHONY: help up build packed deb archive image wheel release clean test share test-all costs quick lint unit integration released \
+.PHONY: help up build packed deb archive image wheel release try-release clean test share test-all costs quick lint unit integration released \
 	models previous landing build-tests always rotating staged-share install applications installed roots engine-roots prefixes \
 	kernel clippy tidy tidy-rust tidy-scripts tidy-models
 
@@ -57,6 +57,10 @@ wheel: packed ## The Python wheel with the program and a pytest fixture, in targ
 
 release: ## All four from the tag that is checked out, with checksums and licences, in target/releases (PROCESSORS=x86_64).
 	@scripts/release $(TARGET) $(PROCESSORS)
+
+try-release: build roots $(VENV)/ready ## Install each file of that release outside the checkout, and run the README's steps with it.
+	$(UNDER_TEST) QUORATE_RELEASE=$(abspath $(TARGET))/releases/$$(sed -n 's/^version = "\(.*\)"$$/\1/p' Cargo.toml) \
+		scripts/in-memory $(PYTHON) -m pytest tests -k readmes_steps
 
 clean: ## Remove what was built. Regions' data is not touched.
 	cargo clean

@@ -1,12 +1,16 @@
 """The archive for other Linuxes."""
 
 import re
+import shlex
+import shutil
 import tarfile
 
 import pytest
 
-from harness import packages
+from harness import faults, markdown, packages, readme
+from harness.machine import booted
 from harness.packages import run
+from harness.poll import until
 from harness.region import BINARY
 
 pytestmark = pytest.mark.rotates(3, "builds and installs a package")
@@ -63,3 +67,17 @@ def test_the_units_start_programs_of_the_archive(prefix):
         assert (prefix / program).is_file()
     assert "Apache License" in (prefix / "share/doc/quorate/LICENSE").read_text()
     assert (prefix / "share/doc/quorate/config.toml").is_file()
+
+
+@pytest.mark.skipif(not faults.is_root(), reason="needs root, to boot a Debian")
+@pytest.mark.timeout(600)
+def test_the_tarball_runs_the_readmes_steps_as_a_service(archive, tmp_path):
+    unpack, service = markdown.shell_blocks(markdown.sections("docs/start/install.md")["The tarball"])
+    with booted() as machine:
+        shutil.copy(archive, machine.root / "srv")
+        machine.run("apt-get update; apt-get install --yes --no-install-recommends postgresql", within=400)
+        commands = unpack.replace("quorate up\n", service).replace("sudo ", "")
+        machine.run(f"cd /srv; {commands}")
+        quorate = "/usr/local/bin/quorate"
+        until(lambda: machine.run(f"{quorate} health"), 90, "the service is ready", quiet=(AssertionError,))
+        readme.follow_through(tmp_path, shlex.join(machine.command(quorate)))

@@ -4,6 +4,7 @@ import shutil
 
 import pytest
 
+from harness import readme
 from harness.region import TARGET
 
 pytestmark = [
@@ -12,12 +13,11 @@ pytestmark = [
 ]
 
 
-def test_the_readmes_cargo_install_gives_a_program_that_runs_a_region(make_region):
+def test_the_readmes_cargo_install_gives_a_program_that_runs_a_region(make_region, tmp_path):
     installed = TARGET / "installed" / "bin" / "quorate"
     assert installed.exists(), "run `make installed` first"
     region = make_region()
     region.binary = region.folder / "quorate"
     shutil.copy(installed, region.binary)
     region.start()
-    drill = region.run("drill", "multi-az", "--seconds", 1, within=180)
-    assert "KEPT" in drill.stdout
+    readme.follow(tmp_path, region.binary, region.data)

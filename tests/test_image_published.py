@@ -1,5 +1,6 @@
 """The image with published ports, as docs/start/testing.md and examples/testing run it. Podman stands in for Docker."""
 
+import shlex
 import sys
 
 import boto3
@@ -7,7 +8,7 @@ import psycopg
 import pytest
 import redis
 
-from harness import faults, manual, packages
+from harness import faults, manual, packages, readme
 from harness.image import BUILDAH, HOST, built
 from harness.poll import until
 from harness.region import ROOT
@@ -124,3 +125,12 @@ def test_the_fixtures_with_testcontainers_work(run):
     settings = "TESTCONTAINERS_RYUK_DISABLED=true TESTCONTAINERS_CONNECTION_MODE=docker_host TC_HOST=127.0.0.1"
     run(f"cp {EXAMPLES}/test_with_container.py .")
     assert "2 passed" in run(f"{settings} {sys.executable} -m pytest test_with_container.py")
+
+
+def test_the_image_runs_the_readmes_steps_on_the_hosts_network(hosts, run, tmp_path):
+    start = next(block for block in manual.blocks("start/install.md") if block.startswith("docker run"))
+    # The test's host has only a veth, so the image would take it for a container's own network.
+    run(start.partition("eval")[0].replace("--detach", "--detach --env QUORATE_PUBLISH=no"))
+    wait_healthy(run, "quorate")
+    in_container = hosts.command(HOST, f'{CLIENT}; docker exec quorate quorate "$@"')
+    readme.follow_through(tmp_path, shlex.join(in_container))

@@ -53,7 +53,7 @@ NOT_RUN = {
     ("README.md", ""): "`make up` builds a release, and `make test` runs this test",
     ("docs/start/install.md", "The Debian package"): "it changes the host; test_package.py installs in a container",
     ("docs/start/install.md", "The service"): "it needs systemd; test_package.py boots one",
-    ("docs/start/install.md", "The tarball"): "it writes to /usr/local; test_archive.py unpacks elsewhere",
+    ("docs/start/install.md", "The tarball"): "it writes to /usr/local; test_archive.py boots a Debian for it",
     ("docs/start/install.md", "The Python wheel"): "test_wheel.py installs it in an environment of its own",
     ("docs/start/install.md", "The container image"): "it needs Docker; test_image.py runs the image without it",
     ("docs/start/install.md", "From source"): "URL is a placeholder; scripts/installed fills it in",

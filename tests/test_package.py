@@ -1,10 +1,11 @@
 """The Debian package in a fresh Debian with systemd, from `apt install` to `apt purge`. The tests follow each other."""
 
 import re
+import shlex
 
 import pytest
 
-from harness import faults, manual, packages
+from harness import faults, manual, packages, readme
 from harness.aurora import Clusters
 from harness.aws import Rds
 from harness.caches import Caches
@@ -99,6 +100,10 @@ def test_a_multi_az_instance_loses_nothing_with_a_zone(region, orders):
 
 def test_the_journal_tells_of_that_failover(machine, orders):
     until(lambda: "failover completed" in machine.run(f"journalctl --unit {SERVICE}"), 30, "the journal has it")
+
+
+def test_the_package_runs_the_readmes_steps(machine, installation, tmp_path):
+    readme.follow_through(tmp_path, shlex.join(machine.command("quorate")))
 
 
 def test_the_small_extensions_come_with_the_package(orders):

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from harness import faults, processes
-from harness.packages import run, version
+from harness import faults, processes, readme
+from harness.packages import make_wheel, run, version
 from harness.poll import until
-from harness.region import BINARY, ROOT
+from harness.region import ROOT
 
 pytestmark = [pytest.mark.rotates(3, "builds and installs a package"), pytest.mark.timeout(400)]
 
@@ -48,7 +48,7 @@ def test_database(quorate):
 
 @pytest.fixture(scope="module")
 def venv(tmp_path_factory):
-    wheel = run(ROOT / "scripts/wheel", BINARY, tmp_path_factory.mktemp("dist")).strip()
+    wheel = make_wheel(tmp_path_factory.mktemp("dist"))
     venv = tmp_path_factory.mktemp("venv")
     run(sys.executable, "-m", "venv", "--without-pip", venv)
     run(sys.executable, "-m", "pip", "--python", venv / "bin/python", "install", "--no-index", wheel)
@@ -97,6 +97,13 @@ def test_it_has_the_program_and_the_licences_of_its_crates(venv):
     text = licences.read_text()
     assert "\ntokio 1." in text and "Tokio Contributors" in text
     assert "\nproptest " not in text
+
+
+def test_the_wheel_runs_the_readmes_steps(venv, make_region, tmp_path):
+    region = make_region()
+    region.binary = venv / "bin/quorate"
+    region.start()
+    readme.follow(tmp_path, region.binary, region.data)
 
 
 @pytest.mark.skipif(not faults.is_root(), reason="needs root, for a mount namespace")

@@ -17,11 +17,17 @@ def built():
     """Hosts, of which the only one has the image."""
     with contextlib.closing(Hosts([HOST])) as hosts:
         (hosts.srv(HOST) / "storage.conf").write_text(STORAGE)
-        package = packages.make_deb(hosts.srv(HOST))
-        build = f"""
-            base=$({BUILDAH} buildah from scratch)
-            {BUILDAH} buildah add $base {packages.fresh_debian()} /
-            {BUILDAH} buildah commit --rm $base base
-            {BUILDAH} QUORATE_IMAGE_BASE=localhost/base {ROOT}/scripts/image {package}"""
-        hosts.run(HOST, build, within=500)
+        hosts.run(HOST, _load_or_build(hosts.srv(HOST)), within=500)
         yield hosts
+
+
+def _load_or_build(folder):
+    if packages.RELEASE:
+        saved = packages.released("*-image-{architecture}.tar.gz", folder)
+        return f"{BUILDAH} buildah pull docker-archive:{saved.name}"
+    package = packages.make_deb(folder)
+    return f"""
+        base=$({BUILDAH} buildah from scratch)
+        {BUILDAH} buildah add $base {packages.fresh_debian()} /
+        {BUILDAH} buildah commit --rm $base base
+        {BUILDAH} QUORATE_IMAGE_BASE=localhost/base {ROOT}/scripts/image {package}"""

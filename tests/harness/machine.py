@@ -67,8 +67,12 @@ class Machine:
 
     def run(self, script, within=120):
         """What a shell script of root's prints, errors included; it must succeed."""
+        return run(*self.command("sh", "-ec", f"exec 2>&1; {script}"), within=within)
+
+    def command(self, *words):
+        """Words that run a program in the machine, as root."""
         enter = ("nsenter", "--target", str(self.init), "--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup")
-        return run(*enter, "env", "-i", *_ENVIRONMENT, "sh", "-ec", f"exec 2>&1; {script}", within=within)
+        return [*enter, "env", "-i", *_ENVIRONMENT, *words]
 
     def quorate(self, *args):
         return self.run(" ".join(("quorate", *args)))
