@@ -28,9 +28,9 @@ pub enum EffectiveError {
     },
 }
 
-/// The settings to give to the engine: RDS's defaults under what the group sets, formulas worked out, in the
-/// parameters' own units. Holds neither what Quorate owns nor what the engine does not know (`rds.*`, but for
-/// [`LOGICAL_REPLICATION`], [`ACCEPTED_PASSWORDS`] and [`RESTRICTED_PASSWORDS`]).
+/// The settings to give to the engine: RDS's defaults, overridden by the parameter group, with formulas evaluated in each
+/// parameter's own unit. Parameters that Quorate manages are omitted. So is `rds.*`, except [`LOGICAL_REPLICATION`],
+/// [`ACCEPTED_PASSWORDS`] and [`RESTRICTED_PASSWORDS`].
 ///
 /// # Errors
 /// `UnknownClass`, or `Formula` for the first parameter without a value.

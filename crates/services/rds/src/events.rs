@@ -138,7 +138,8 @@ pub fn instance_snapshot_event(
     event(at, of, message, category)
 }
 
-/// Adds the DB instance's own event for a snapshot that begins or is complete. Handlers that copy snapshots wait for it.
+/// Adds the DB instance's own event for a snapshot that begins or is complete. Users' event handlers that copy snapshots wait for
+/// it.
 pub(crate) fn with_backup_event(
     txn: Txn,
     at: UnixMillis,

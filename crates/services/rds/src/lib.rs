@@ -1,6 +1,7 @@
 //! The RDS API, and the DB instances behind it.
 //!
-//! Owns every rule about DB instances, and what clients say of DB clusters. Must not know who carries its records or its bytes.
+//! Owns all rules about DB instances, and the API of DB clusters. Must not know how its records are replicated or its connections
+//! are relayed.
 
 pub mod agent;
 pub mod api;

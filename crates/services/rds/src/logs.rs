@@ -29,7 +29,7 @@ pub struct LogQuestion {
 /// Which piece of a log file is asked for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogPiece {
-    /// The file, by the name that the API gives it. It is compared with those that are there.
+    /// The log file's name in the API. It is only matched against the names of existing files.
     pub file: String,
     /// Where to begin.
     pub at: LogPosition,
@@ -66,7 +66,7 @@ pub enum LogAnswer {
     Piece {
         /// Its text.
         text: String,
-        /// Where it ended.
+        /// The position at which this portion of the log file ends.
         end: LogMark,
         /// Whether more follows.
         more: bool,
@@ -88,7 +88,7 @@ pub struct LogFile {
 
 /// The client that sends log requests to nodes.
 pub trait NodeLogs: Send + Sync {
-    /// The answer of a node, or why there is none.
+    /// Sends a log file request to a node. Returns its reply, or why there is none.
     fn ask<'a>(
         &'a self,
         node: &'a NodeId,

@@ -8,7 +8,7 @@ use crate::clusters::model::Cluster;
 use crate::model::{Instance, Recorded, Tag, cluster_named};
 use crate::offerings::{Program, find_class};
 
-/// A DB instance as users know it.
+/// A DB instance that has Performance Insights or exports logs, under its user-visible names.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Monitored {
     /// `DBInstanceIdentifier`.
@@ -17,11 +17,11 @@ pub struct Monitored {
     pub resource_id: String,
     /// `DBClusterIdentifier`.
     pub cluster: Option<String>,
-    /// The resource id under which nodes have its server and its folder.
+    /// The resource id under which nodes know this instance's server and data folder.
     pub server: String,
     /// The node on which the instance serves.
     pub node: Option<NodeId>,
-    /// The nodes of its other copies.
+    /// The nodes of the instance's standbys.
     pub standbys: Vec<NodeId>,
     /// Its engine.
     pub program: Program,

@@ -30,7 +30,7 @@ pub enum PacksError {
 }
 
 impl PacksError {
-    /// Whether the object will never be read, as it is missing or damaged.
+    /// Whether the error is permanent, because the archive object is missing or damaged.
     fn is_final(&self) -> bool {
         match self {
             PacksError::Archive(error) => matches!(
@@ -45,8 +45,8 @@ impl PacksError {
 /// Groups file chunks into packs, and passes each full pack on for upload.
 pub(crate) type Packing = Packer<Box<dyn FnMut(FullPack) -> io::Result<()> + Send>>;
 
-/// Stores what `fill` adds, in archive objects (packs) whose names begin with `stem`. Chunks of the snapshot `earlier` are not
-/// stored again. The snapshot is complete once its manifest is stored too.
+/// Uploads the files that `fill` adds, as archive objects (packs) whose names begin with `stem`. Chunks that the snapshot `earlier`
+/// has are not stored again. The new snapshot is complete once its manifest is stored too.
 pub(crate) async fn store_packs(
     archive: &Archive,
     stem: &str,
@@ -76,8 +76,8 @@ pub(crate) async fn store_packs(
     Ok(packing.await.map_err(io::Error::from)??)
 }
 
-/// The earlier snapshot's data files (packs) that are worth sharing, still exist, and are not owned by another history of the
-/// region.
+/// The earlier snapshot's data files (packs) that are worth sharing and still exist. Those written by another timeline of the
+/// region, such as a restored copy, are excluded.
 async fn present_packs(
     archive: &Archive,
     manifest: &Manifest,
@@ -101,7 +101,7 @@ async fn present_packs(
     Ok(present)
 }
 
-/// Stores the manifest of packs whose names begin with `stem`. Returns its name.
+/// Stores the manifest that lists a snapshot's data files (packs), whose names begin with `stem`. Returns the manifest's name.
 pub(crate) async fn store_manifest(
     archive: &Archive,
     stem: &str,

@@ -60,7 +60,8 @@ impl WantedParameters {
         })
     }
 
-    /// Raises settings to what a follower must have at least: its primary may run with more than its own class asks for.
+    /// Raises a follower's limits, such as `max_connections`, to `floors`. Its primary may run with higher limits than the
+    /// follower's own class gives.
     pub fn raise_to(&mut self, floors: &BTreeMap<String, u64>) {
         raise_to(&mut self.settings, floors);
     }
@@ -89,7 +90,7 @@ impl WantedParameters {
             hash.update([0]);
         }
         hash.update([u8::from(self.force_ssl)]);
-        // Hash this flag only if it is set, so that the digests in existing records stay valid.
+        // Hash the IAM login flag only if it is set, so that the digests in existing records stay valid.
         if self.token_logins {
             hash.update(b"tokens");
         }
@@ -112,8 +113,8 @@ pub fn host_memory_bytes() -> u64 {
     kib.map_or(u64::MAX, |kib| kib * 1_024)
 }
 
-/// Whether the primary's engine runs with what is asked for, nothing waiting for a restart. False if the parameter group cannot
-/// be evaluated.
+/// Whether the primary's engine runs with the requested parameters, with no restart pending. False if the parameter group cannot be
+/// evaluated.
 pub fn parameters_in_force(instance: &Instance, group: Option<&ParameterGroup>) -> bool {
     let applied = &instance.parameters_applied;
     WantedParameters::of(instance, group)
@@ -127,7 +128,8 @@ pub fn without_effect_event(name: &str, why: &str) -> String {
 }
 
 impl ParametersApplied {
-    /// The state of an engine that was given the parameters with this digest, but for those `withheld` from it.
+    /// The parameter apply status of an engine that was given the parameters with this digest, except the `withheld` ones that keep
+    /// it from starting.
     #[must_use]
     pub fn of(
         digest: String,
@@ -154,8 +156,8 @@ impl ParametersApplied {
         }
     }
 
-    /// The state of an engine that has just started with the parameters of this digest. Failures stay listed until the next poll
-    /// of the engine, so that their events are not repeated.
+    /// The parameter apply status of an engine that has just started with the parameters of this digest. Failed parameters stay
+    /// listed until the next poll, so that their events are not repeated.
     #[must_use]
     pub fn restarted(&self, digest: &str) -> ParametersApplied {
         ParametersApplied {

@@ -1,4 +1,4 @@
-//! DB instances and Multi-AZ DB clusters after a disaster.
+//! Disaster recovery of DB instances and Multi-AZ DB clusters.
 //!
 //! An instance keeps its resource id, by which Terraform knows it. So its earlier backups stay its own.
 
@@ -25,7 +25,7 @@ use crate::model::{
 use crate::offerings::major_of;
 use crate::proxies::{Drain, ProxyGateway};
 
-/// The reason recorded for ending a log chain when the region is restored to an earlier state.
+/// The reason recorded for the gap in an instance's archived log when the region is restored to an earlier state.
 pub const FORKED: &str = "the region went on from an earlier state";
 /// An unlimited retention period: whatever is still in the archive counts, however long ago the disaster was.
 pub const ANY_AGE_DAYS: u32 = u32::MAX;
@@ -144,8 +144,8 @@ impl Recoverable for Instances {
             record.trial.take_if(|trial| trial.restore.is_some());
             catalog.put(&id, &record);
         }
-        // A cluster that went back in time leaves its global cluster: other regions may have more data, and must not be rebuilt
-        // from it.
+        // A cluster that is restored to an earlier state leaves its global cluster. Other regions may have more data, and must not
+        // be rebuilt from it.
         for stored in catalog
             .list::<Cluster>()?
             .iter()
@@ -155,7 +155,7 @@ impl Recoverable for Instances {
             crate::global::leave(&mut cluster);
             catalog.apply(crate::clusters::records::change(stored, &cluster));
         }
-        // A replica in another region may have more than its source has now, and must not be made afresh from it.
+        // Forget cross-region replicas: one may have more data than its restored source, and must not be rebuilt from it.
         catalog.discard_if(|_: &Follower| true)
     }
 
@@ -198,8 +198,8 @@ impl Recoverable for Instances {
         now: UnixMillis,
     ) -> Result<Vec<Fate>, CatalogError> {
         catalog.change_all(|deployment: &mut Deployment| {
-            // Keep a deployment whose green side was opening: the lost zones may have completed that switchover, and it may have
-            // taken writes.
+            // Keep a blue/green deployment whose green side was opening to clients. The lost zones may have completed that
+            // switchover, and the green side may have taken writes.
             if deployment.stage != Stage::Opening {
                 deployment.abandon();
             }
@@ -264,7 +264,8 @@ impl Recoverable for Instances {
     }
 }
 
-/// Marks the copies on a node whose disk went back in time. A read replica just catches up.
+/// Marks the instances' data on a node as possibly lacking commits, because the node's disk was rolled back. A read replica just
+/// catches up.
 ///
 /// # Errors
 /// When a record cannot be read.
@@ -432,7 +433,8 @@ fn renew(
         snapshot.instance_resource_id == id && snapshot.object.is_none()
     })?;
     if let Some(log) = catalog.read::<InstanceBackup>(&id)? {
-        // Reset the backup's archiver, whose old epoch would outrank the new primary's.
+        // Reset the backup's log archiver: the old one has a higher epoch than the restored primary, and would lock the new one
+        // out.
         catalog.put(
             &id,
             &InstanceBackup {

@@ -1,4 +1,5 @@
-//! Instances and clusters as the owners of secrets. A secret is written in its owner's transaction, and goes with it.
+//! Instances and clusters as the owners of master password secrets. A secret is written in its owner's transaction, and is deleted
+//! with its owner.
 
 use quorate_control::{CatalogError, Stored, Txn, View};
 use quorate_secrets::{Database, Databases};
@@ -42,7 +43,8 @@ impl Databases for MasterPasswords {
                 resource: format!("cluster:{id}"),
                 tags: by_key(record.tags),
                 is_available: record.status == ClusterStatus::Available,
-                // A cluster without a writer has no engine, and its next one takes the password before it serves.
+                // A cluster without a writer does not wait for the password: it has no engine, and its next one applies the
+                // password before it serves.
                 awaits_password: record.pending.master_verifier.is_some()
                     || (record.writer.is_some()
                         && lacks(record.credentials_applied, &record.settings.master_verifier)),

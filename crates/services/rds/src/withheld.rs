@@ -7,13 +7,13 @@ use quorate_engines::EngineError;
 use crate::model::ParameterGroup;
 use crate::offerings::{ACCEPTED_PASSWORDS, FORCE_SSL};
 
-/// The most parameters that are left out one at a time; after that, all are left out together.
+/// The most parameters that are omitted one at a time to get an engine started. After that, all are omitted together.
 const SINGLY_MAX: usize = 32;
 /// The parameters that are never left out to get an engine started. An engine must not serve without TLS or SCRAM where its group
 /// requires it.
 const NEVER_WITHHELD: [&str; 3] = [ACCEPTED_PASSWORDS, FORCE_SSL, "require_secure_transport"];
 
-/// The parameters that an engine is started without.
+/// The parameters that are omitted because they keep an engine from starting.
 #[derive(Debug, Default)]
 pub struct Withheld {
     /// The digest of all requested parameters. If it changes, the search for those that prevent a start begins again.
@@ -33,7 +33,7 @@ enum Search {
 }
 
 impl Withheld {
-    /// The parameters to leave out of those with this digest.
+    /// The parameters to omit at the engine's next start, if the requested parameters still have this digest.
     #[must_use]
     pub fn names(&self, digest: &str) -> BTreeSet<String> {
         if self.digest == digest {
@@ -67,7 +67,8 @@ impl Withheld {
             };
         }
         match &mut self.search {
-            // The next start searches afresh, since the failure may have another, transient cause.
+            // The engine fails even without the suspected parameters. Search afresh at the next start, since the failure may have
+            // another, transient cause.
             Search::Found => self.give_up(),
             _ if !is_refusal => self.give_up(),
             // Retry with all parameters first: if the engine was merely killed while starting, any parameter left out would get
@@ -106,7 +107,7 @@ impl Withheld {
         )
     }
 
-    /// A sentence about the parameters that are left out.
+    /// A status sentence about the parameters that are omitted because they keep the engine from starting.
     #[must_use]
     pub fn trouble(&self) -> Option<String> {
         let list = Vec::from_iter(self.names.iter().map(String::as_str)).join(", ");
@@ -124,7 +125,7 @@ struct Suspects {
     settings: BTreeMap<String, String>,
     /// The parameters that the engine's error output has named so far.
     named: BTreeSet<String>,
-    /// The sets that were left out already.
+    /// The sets of parameters that earlier start attempts have already omitted.
     tried: BTreeSet<BTreeSet<String>>,
 }
 
@@ -156,7 +157,7 @@ impl Suspects {
                 .filter(is_named)
                 .map(|(name, _)| name.clone()),
         );
-        // One at a time first: an engine's hint also names parameters that are not to blame.
+        // Omit suspected parameters one at a time first: an engine's error hint also names parameters that are not to blame.
         let singly = self
             .named
             .iter()

@@ -71,7 +71,7 @@ enum ArchiverError {
 }
 
 impl ArchiverError {
-    /// Whether the next part of the log is no longer available.
+    /// Whether this error means that the next part of the WAL or binlog is no longer available.
     fn is_gap(&self) -> bool {
         matches!(
             self,
@@ -95,17 +95,18 @@ struct Run {
     source: LogSource,
     scratch: PathBuf,
     archiver: Archiver,
-    /// The folder and the number of the next file.
+    /// The sequence number of the current archive folder. The next field numbers the next log file.
     folders: u64,
     number: u64,
     /// When the current archive folder was started.
     folder_since: UnixMillis,
     offset: LogOffset,
-    /// Up to where the log is archived.
+    /// The WAL or binlog position up to which the log is archived.
     at: LogPlace,
-    /// Every commit acknowledged before this time is archived; none before the chain's first file.
+    /// Every commit acknowledged before this time is archived. None until the first log file is stored.
     until: Option<UnixMillis>,
-    /// The engine's report on its transactions at the last archiving.
+    /// The engine's summary of its finished transactions at the last archiving. While it is unchanged, no new commit needs
+    /// archiving.
     ended: String,
 }
 
@@ -193,7 +194,8 @@ impl Member {
 }
 
 impl Run {
-    /// Resumes from the archived position in `backup`, which this archiver has claimed, or begins a chain if there is none.
+    /// Resumes log archiving from the position in `backup`, which this archiver has claimed. Without one, begins a new gapless log
+    /// chain.
     async fn begin(
         host: &Arc<AgentHost>,
         archive: &Archive,
@@ -225,7 +227,8 @@ impl Run {
             ended: String::new(),
         };
         if begins {
-            // Start the chain with an empty file: the engine retains no log for an archive that cannot store even that.
+            // Start the log chain with an empty file, to test the archive. If even that cannot be stored, the engine retains no log
+            // for archiving.
             run.source.server.release_archived(&run.at).await?;
             let nothing = Logged {
                 parts: Vec::new(),
@@ -251,7 +254,8 @@ impl Run {
                 return Err(ArchiverError::ChainEnded);
             }
             polled?;
-            // Idle instances poll on a common tick, so that their catalog writes share an fsync. Busy ones stay spread out.
+            // Archivers of idle instances poll at the same instant, so that their catalog writes share an fsync. Busy ones stay
+            // spread out.
             if self.offset == before {
                 next_tick(POLL_EVERY).await;
             } else {
@@ -260,7 +264,7 @@ impl Run {
         }
     }
 
-    /// Records that the log cannot be continued, and tells the instance's users.
+    /// Records a gap in the archived log, which ends the current log chain, and notifies the instance's users.
     async fn end_chain(&self, why: &str) -> Result<(), ArchiverError> {
         tracing::warn!(resource = %self.resource_id, why, "the archived log has a gap from here on");
         self.tell(|backup| quorate_backup::end_chain(&mut backup.chains, why))
@@ -282,7 +286,7 @@ impl Run {
         Ok(())
     }
 
-    /// Archives what was logged since the last poll.
+    /// Archives the WAL or binlog written since the last poll.
     async fn poll(&mut self) -> Result<(), ArchiverError> {
         let now = UnixMillis::now();
         let ended = self.source.server.ended(&self.source.copy).await?;

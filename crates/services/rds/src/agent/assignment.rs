@@ -25,9 +25,9 @@ pub(crate) struct Assignment {
     /// The settings of the audit plugin, where the instance's option group has it.
     pub(crate) audit: Option<BTreeMap<String, String>>,
     pub(crate) source: Option<Instance>,
-    /// Resource ids of the instances that follow this one.
+    /// The resource ids of this instance's read replicas.
     pub(crate) replicas: Vec<String>,
-    /// Whether the primary's node is to leave the region.
+    /// Whether the primary's node is being decommissioned.
     primary_leaves: bool,
 }
 
@@ -112,7 +112,7 @@ impl Assignment {
             .map_err(|e| StepError::Configuration(e.to_string()))
     }
 
-    /// The desired engine parameters, ignoring the parameter group's values for these names.
+    /// The desired engine parameters, ignoring the parameter group's values for `names`.
     pub(crate) fn wanted_without(
         &self,
         names: &BTreeSet<String>,
@@ -150,8 +150,8 @@ impl Assignment {
         upstream_of(followed)
     }
 
-    /// Changes the instance's record, the endpoint with it where the target follows from the record, and emits an event when
-    /// something changed. Rereads and retries on a write conflict.
+    /// Applies `change` to the instance's record, and updates the endpoint's target to match. Emits the event `told` if something
+    /// changed. Rereads and retries on a write conflict.
     pub(crate) async fn change(
         &self,
         host: &AgentHost,
@@ -161,13 +161,14 @@ impl Assignment {
         self.write(host, told, false, change).await
     }
 
-    /// Rewrites the record unchanged. This fences all conditional writes that were decided earlier, also by an earlier
-    /// incarnation of this node.
+    /// Rewrites the instance's record unchanged, to raise its revision. This fences all conditional writes still in flight,
+    /// including those from before this node restarted.
     pub(crate) async fn claim(&self, host: &AgentHost) -> Result<(), StepError> {
         self.write(host, None, true, |_| {}).await
     }
 
-    /// Like `change`. With `insist`, the record and the event are written even if nothing changed.
+    /// Applies `change` to the instance's record, and emits the event `told`. With `insist`, both are written even if nothing
+    /// changed.
     pub(crate) async fn write(
         &self,
         host: &AgentHost,
@@ -216,7 +217,7 @@ fn group_of(view: &View, instance: &Instance) -> Result<Option<ParameterGroup>, 
     Ok(view.read::<ParameterGroup>(name)?.map(|group| group.record))
 }
 
-/// The primary of an instance, when it can be followed.
+/// The address and epoch of an instance's primary, if it is ready for replicas to connect.
 pub(super) fn upstream_of(followed: &Instance) -> Option<UpstreamFacts> {
     let topology = &followed.topology;
     let address = topology

@@ -21,7 +21,7 @@ pub const CANCEL_METHOD: &str = "rds.cancel";
 pub struct CancelQuestion {
     /// The instance's id.
     pub instance: String,
-    /// The request, as the client sent it.
+    /// The cancel request's packet, as the client sent it.
     pub packet: Vec<u8>,
 }
 

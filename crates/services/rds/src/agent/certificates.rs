@@ -16,9 +16,9 @@ const DOING: &str = "make a certificate";
 /// Keeps a member's certificates up to date while replicas come and go.
 #[derive(Default)]
 pub struct Certificates {
-    /// The trust settings at the last poll. The files, and a server that has started since, are at least as new.
+    /// The TLS trust settings at the last poll. The certificate files, and any server started since, are at least as new.
     current: Option<Trust>,
-    /// The directory's revision at the last poll: a new host adds a name.
+    /// The revision of the region's host directory at the last poll. A new host adds a name to the certificates.
     directory: Option<Revision>,
 }
 

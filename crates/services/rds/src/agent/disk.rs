@@ -42,15 +42,16 @@ impl Member {
         disk_of(self.paths.root()).is_some_and(|disk| !disk.has_space_to_lead())
     }
 
-    /// Keeps a follower down while its disk is all but full. True if that replaces `step`. To its primary this is a crash of the
-    /// follower. A follower without an upstream receives nothing and may have to take over, so it runs.
+    /// Keeps a standby or replica stopped while its disk is nearly full. Returns true if the caller must skip `step`. The primary
+    /// sees this as a crash of the follower. A follower without an upstream keeps running: it receives nothing, and may have to
+    /// take over.
     pub(super) async fn pause_follower(
         &mut self,
         assignment: &Assignment,
         facts: &MemberFacts,
         step: &MemberStep,
     ) -> Result<bool, StepError> {
-        // A rewind that runs out of space leaves a copy that cannot be used, and a fresh one needs space beside it.
+        // A rewind that runs out of disk space leaves the data unusable, and a fresh copy needs space beside the old data.
         let rewinds = matches!(step, MemberStep::Realign(_));
         let receives = !facts.leads
             && facts.upstream.is_some()

@@ -24,7 +24,7 @@ pub enum StepError {
     /// An operation on the engine, its folder or its tools failed.
     #[error(transparent)]
     Engine(#[from] EngineError),
-    /// The engine that is to be copied does not answer.
+    /// The upstream server that this member is to be copied from does not answer.
     #[error("the source does not answer: {0}")]
     Source(EngineError),
     /// A catalog operation failed.
@@ -33,7 +33,7 @@ pub enum StepError {
     /// The requested configuration cannot be worked out.
     #[error("the configuration cannot be computed: {0}")]
     Configuration(String),
-    /// No engine on this host can run the data; with the remedy.
+    /// No engine version on this host can run the data. The message includes the remedy.
     #[error("{0}")]
     Version(String),
     /// This host lacks a prerequisite for running the engine.
@@ -42,7 +42,7 @@ pub enum StepError {
 }
 
 impl StepError {
-    /// The cause, in the engine's own words where it has some.
+    /// The error's cause, using the engine's own message if there is one.
     #[must_use]
     pub fn reason(&self) -> String {
         match self {
@@ -65,7 +65,7 @@ impl Driven for Member {
     type Error = StepError;
 
     async fn poll(&mut self) -> Result<Progress, StepError> {
-        // An iteration that returns before its step gives up its place in the node's queue for heavy work.
+        // Take the member's permit for heavy work, so that an early return from this reconcile pass releases it.
         let mut turn = self.turn.take();
         self.encrypted_folder.unlock().await?;
         self.notice_exit();
@@ -93,10 +93,10 @@ impl Driven for Member {
         self.keep_folder(&assignment).await?;
         let step = decide_member(&facts);
         if !matches!(step, MemberStep::Supervise | MemberStep::Upgrade) {
-            // The data has changed state, so the pending upgrade no longer applies.
+            // The member no longer just runs or upgrades its engine, so cancel any major upgrade in progress.
             self.upgrading = None;
         }
-        // No commit waits for the asynchronous second standby, so its readers may finish.
+        // Commits do not wait for a Multi-AZ DB cluster's asynchronous standby, so its read sessions may finish before it stops.
         let stops_reader = matches!(step, MemberStep::Realign(_))
             && assignment.instance().topology.second.as_ref() == Some(&self.host.config.node);
         if stops_reader && self.awaits_proxies(&assignment).await? {
@@ -109,7 +109,7 @@ impl Driven for Member {
             self.report_state(EngineState::Building, &facts, Some(QUEUED));
             return Ok(Progress::Waiting);
         }
-        // A long-running step is logged only once.
+        // Log a reconcile step only when it differs from the previous one.
         let is_news = self.last_step.as_ref() != Some(&step);
         if is_news && !matches!(step, MemberStep::Supervise | MemberStep::Wait(_)) {
             tracing::info!(instance = %assignment.id(), ?step, epoch = %facts.own.epoch, "member");
@@ -182,7 +182,8 @@ impl Member {
         }
         let is_protected =
             !assignment.wants_standby() || (facts.in_sync && (!facts.leads || self.sync.is_well));
-        // Some engines need frequent polls: creating a logical slot, or a user while IAM logins are on, waits for the next poll.
+        // Poll often if the engine's clients may wait for the next poll. Creating a logical slot does, as does creating a user
+        // under IAM authentication.
         let records_slots = self
             .engine
             .as_ref()

@@ -25,16 +25,16 @@ use crate::decide::member::{MemberFacts, UpstreamFacts};
 use crate::model::{MajorUpgrade, RestoreLog, Snapshot};
 use crate::offerings::Program;
 
-/// An engine, whether or not a server of it runs.
+/// The engine-specific operations on a DB instance's data that need no running server.
 #[async_trait]
 pub(crate) trait InstanceEngine: Sync {
     /// Whether the member's folder holds a whole database.
     fn holds_data(&self, member: &Member) -> Result<bool, EngineError>;
 
-    /// The size of the data that counts against its storage. It blocks.
+    /// The size of the member's data that counts against its allocated storage. This call does blocking I/O.
     fn data_bytes(&self, paths: &MemberPaths, account: &EngineAccount) -> Result<u64, EngineError>;
 
-    /// The parameters of an installed version.
+    /// Describes the configuration parameters of an installed engine version.
     async fn describe(
         &self,
         host: &AgentHost,
@@ -52,14 +52,14 @@ pub(crate) trait InstanceEngine: Sync {
         assignment: &Assignment,
     ) -> Result<bool, StepError>;
 
-    /// The end of the log in the member's folder; none if its files do not tell.
+    /// The end of the WAL or binlog in the member's data folder; none if it cannot be determined from the files.
     async fn log_end(
         &self,
         member: &Member,
         assignment: &Assignment,
     ) -> Result<Option<LogEnd>, StepError>;
 
-    /// Whether `archived` is a position in this copy's own log, and the files end before it.
+    /// Whether this member's log files end before `archived`, although that position was archived from this very copy of the data.
     async fn ends_before(
         &self,
         member: &Member,
@@ -67,7 +67,7 @@ pub(crate) trait InstanceEngine: Sync {
         archived: &LogPlace,
     ) -> Result<bool, StepError>;
 
-    /// Starts a server without these parameters, and waits until it takes connections.
+    /// Starts a server, omitting the parameters in `without`, and waits until it accepts connections.
     async fn launch(
         &self,
         member: &Member,
@@ -109,8 +109,8 @@ pub(crate) trait InstanceEngine: Sync {
         place: &MemberPaths,
     ) -> Result<(), StepError>;
 
-    /// Replays the copy at `place` to the point in time that `log` names, or to that of checksums taken before it. It uses a
-    /// separate server that clients cannot reach.
+    /// Replays the archived log on the restored data in the folder `place`, on a temporary server that clients cannot reach. It
+    /// stops at the target time in `log`, or at the point in time of `sums` if that is earlier.
     async fn replay(
         &self,
         member: &Member,
@@ -120,7 +120,8 @@ pub(crate) trait InstanceEngine: Sync {
         sums: Option<&mut Checksums>,
     ) -> Result<(), StepError>;
 
-    /// Starts a server on the copy at `place`, compares it with its source's checksums, and has it read all that it holds.
+    /// Verifies the restored data in the folder `place`: starts a server on it, compares it with the source's checksums, and reads
+    /// all data.
     async fn scan_through(
         &self,
         member: &Member,
@@ -150,14 +151,14 @@ pub(crate) trait InstanceServer: SqlServer {
         assignment: &Assignment,
     ) -> Result<(), StepError>;
 
-    /// Runs the engine-specific part of a primary's supervision round.
+    /// Runs the engine-specific part of one periodic supervision pass over a primary.
     async fn lead_round(
         self: Arc<Self>,
         member: &mut Member,
         assignment: &Assignment,
     ) -> Result<Progress, StepError>;
 
-    /// Runs the engine-specific part of a follower's supervision round.
+    /// Runs the engine-specific part of one periodic supervision pass over a standby or replica.
     async fn follow_round(
         self: Arc<Self>,
         member: &mut Member,
@@ -165,7 +166,7 @@ pub(crate) trait InstanceServer: SqlServer {
         facts: &MemberFacts,
     ) -> Result<Progress, StepError>;
 
-    /// Has a follower apply what it has received, and lead.
+    /// Promotes a standby or replica to primary, after it has applied all log that it received.
     async fn take_over(
         &self,
         member: &mut Member,
@@ -178,7 +179,7 @@ pub(crate) trait InstanceServer: SqlServer {
     fn streams_snapshot(&self, member: &Member, snapshot: &Snapshot)
     -> Result<bool, SnapshotError>;
 
-    /// The source of the data of an attempt at a snapshot.
+    /// Prepares the engine-specific method that copies the data for one snapshot attempt.
     async fn snapshot_source(
         self: Arc<Self>,
         member: &Member,
@@ -186,7 +187,7 @@ pub(crate) trait InstanceServer: SqlServer {
         wanted: Wanted<'_>,
     ) -> Result<Box<dyn Source>, SnapshotError>;
 
-    /// The tool that brings its data to another major version, in a copy at `place`.
+    /// The tool that upgrades this server's data to another major version, in a copy in the folder `place`.
     fn upgrade_tool(
         self: Arc<Self>,
         member: &Member,
@@ -196,10 +197,10 @@ pub(crate) trait InstanceServer: SqlServer {
     ) -> Result<Arc<dyn UpgradeTool>, StepError>;
 }
 
-/// The server of a member.
+/// A shared handle to a member's running database server.
 pub(crate) type Server = Arc<dyn InstanceServer>;
 
-/// The engine that runs a version.
+/// The implementation (PostgreSQL, or MySQL and MariaDB) for an engine version.
 pub(crate) fn engine_of(engine_version: &str) -> &'static dyn InstanceEngine {
     match Program::of_version(engine_version) {
         Program::Postgres => &Postgres,

@@ -1,4 +1,4 @@
-//! The facts on which a member's next step is decided: what the catalog asks, what is on disk, what runs.
+//! Collects the inputs for deciding a member's next step: the catalog's desired state, the data on disk, and the running engine.
 
 use quorate_base::Epoch;
 use quorate_engines::{EngineError, MemberMarker, MemberRole};
@@ -19,7 +19,7 @@ pub(crate) fn lineage(instance: &Instance) -> Lineage {
 }
 
 impl Member {
-    /// The facts on which the next step is decided; none when this node holds no member of the instance.
+    /// The inputs for deciding this member's next reconcile step; none when this node holds no member of the instance.
     pub(crate) fn facts(
         &self,
         assignment: &Assignment,
@@ -55,7 +55,7 @@ impl Member {
         }))
     }
 
-    /// The state of the copy on disk.
+    /// The state of this member's data on disk.
     pub(super) fn copy(&self, instance: &Instance) -> Result<CopyFacts, EngineError> {
         if !engine_of(&instance.settings.engine_version).holds_data(self)? {
             return Ok(CopyFacts::None);

@@ -15,10 +15,11 @@ use crate::offerings::Program;
 use crate::regions::Relay;
 
 impl AgentHost {
-    /// The address at which `replica` reaches its source's primary of this epoch. A relay to an earlier one is replaced.
+    /// The local relay address at which `replica` reaches its cross-region source's primary of this epoch. A relay to an earlier
+    /// primary is replaced.
     ///
     /// # Errors
-    /// If no port or no certificate is to be had.
+    /// If no port or no certificate is available.
     pub async fn keep_relay(
         &self,
         kept: &mut Option<Relay>,
@@ -64,7 +65,8 @@ impl Member {
             contact,
             ..
         } = following.record;
-        // An engine starts only with an upstream, and a replica must serve what it has while that region is gone.
+        // A replica's engine needs an upstream address to start, and it must serve reads even while the source's region is
+        // unreachable.
         let must_start = self.engine.is_none() && instance.topology.serving.is_some();
         if contact != Contact::Made && !must_start {
             return Ok(());

@@ -53,10 +53,11 @@ impl Member {
 }
 
 impl AgentHost {
-    /// Puts a snapshot's files into an empty data folder. `prepare` runs if the engine's tool has yet to make a database of them.
+    /// Restores a snapshot's files into an empty data folder. `prepare` runs if the snapshot still needs the backup tool's prepare
+    /// phase.
     ///
     /// # Errors
-    /// Why the archive could not be read, or the folder not written.
+    /// If the archive cannot be read, or the folder cannot be written.
     pub async fn fetch_snapshot(
         &self,
         restore: &Restore,
@@ -83,7 +84,7 @@ impl AgentHost {
             .ok_or_else(|| SnapshotError::NoArchive(self.config.node.to_string()))
     }
 
-    /// Unpacks a snapshot. True if the engine's tool has yet to prepare the data.
+    /// Unpacks a snapshot. Returns true if the data still needs the backup tool's prepare phase.
     async fn unpack(
         &self,
         object: &SnapshotObject,

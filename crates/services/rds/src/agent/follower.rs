@@ -1,4 +1,4 @@
-//! Supervision of an engine that follows: a standby, or the engine of a read replica.
+//! Supervision of a standby or a read replica.
 
 use quorate_control::Progress;
 
@@ -51,7 +51,7 @@ impl Member {
         Ok(())
     }
 
-    /// Has a standby take a new class or minor version. None if there is nothing to do.
+    /// Restarts a standby with a new instance class or minor version. None if there is nothing to do.
     async fn renew_standby(
         &mut self,
         assignment: &Assignment,

@@ -1,8 +1,8 @@
 //! A planned failover that leaves no read replica ahead of the new primary.
 //!
-//! The replaced primary learns of the failover when its successor does, and sends its log until it ends. A replica with log that the
-//! successor lacks would need a fresh copy. So the replicas are cut off first, and the successor receives until the end. Both waits
-//! are short, as clients wait too.
+//! The old and the new primary learn of the failover together, and the old one streams its log until it stops. A replica with log
+//! that the new primary lacks would need a fresh copy. So the replicas are disconnected first, and the new primary receives until
+//! the stream ends. Both waits are short, because clients wait too.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use quorate_engines::EngineError;
 use crate::agent::engine::Server;
 use crate::model::Instance;
 
-/// How long the replaced primary gets to send what it has written.
+/// How long the old primary of a planned failover may keep streaming the log that it has written.
 const SENDING: Duration = Duration::from_millis(50);
 /// How long the new primary waits for the old primary's stream to end.
 const RECEIVING_MAX: Duration = Duration::from_millis(300);

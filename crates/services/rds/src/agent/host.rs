@@ -36,9 +36,9 @@ pub struct AgentConfig {
     pub endpoint_names: Vec<String>,
     /// The folder with this node's data directories of DB instances.
     pub folder: PathBuf,
-    /// The folder of this node's members of clusters, for their logs.
+    /// The folder that holds the log files of this node's Aurora cluster members.
     pub clusters: PathBuf,
-    /// How long a standby may not answer before the primary goes on alone.
+    /// How long a standby may be unresponsive before the primary stops waiting for it.
     pub standby_loss: Duration,
     /// The bytes that count as a gibibyte of `AllocatedStorage`.
     pub storage_gib_bytes: u64,
@@ -46,26 +46,27 @@ pub struct AgentConfig {
 
 /// The agent's shared dependencies.
 pub struct AgentHost {
-    /// Its configuration.
+    /// The agent's configuration.
     pub config: AgentConfig,
     /// The catalog.
     pub catalog: Catalog,
     /// The node's lease.
     pub lease: Lease,
-    /// The threads that renew the lease. Drivers run on others, where they may block on the disk.
+    /// The runtime that renews the node's lease. The members' reconcile loops run on other threads, where they may block on the
+    /// disk.
     pub(crate) lease_threads: Handle,
     /// The node's queue for heavy work.
     pub turns: Turns,
 
     /// The issuer of the engines' certificates.
     pub issuer: EngineIssuer,
-    /// The account that engines run as.
+    /// The OS account that engines run as.
     pub account: EngineAccount,
     /// The supervisor program (guard) through which the node starts its engines.
     pub guard: GuardProgram,
-    /// The engines found on the host, which may become more while the node runs.
+    /// The engines installed on the host. More may be added while the node runs.
     installs: RwLock<Arc<Installs>>,
-    /// Where snapshots are; none where this node has no archive that it can use.
+    /// The backup archive that holds snapshots; none if this node has no usable archive.
     pub(crate) archive: Option<Archive>,
     /// The service with which engines verify IAM tokens; none if it is unavailable.
     pub(crate) logins: Option<Logins>,

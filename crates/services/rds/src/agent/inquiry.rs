@@ -1,4 +1,4 @@
-//! Describes an engine's parameters when the API asks: the node starts a server of that version, asks it, and throws it away.
+//! Describes an engine's parameters for the API. The node starts a temporary server of that version, queries it, and discards it.
 
 use std::time::Duration;
 

@@ -16,12 +16,12 @@ use crate::agent::member::Member;
 use crate::agent::snapshot::SnapshotError;
 use crate::model::RestoreLog;
 
-/// The folder in which a log's files go, by the kind of log.
+/// The destination folder of a restore's log files, by the kind of log.
 #[derive(Clone, Copy)]
 pub(super) enum Layout<'a> {
     /// PostgreSQL's WAL, inside this data folder.
     Wal(&'a Path),
-    /// A binary log, with a folder for each primary's stretch of it.
+    /// The root folder for binlog files, with one subfolder for each primary that wrote a part of the log.
     Binlog(&'a Path),
 }
 
@@ -30,7 +30,7 @@ pub(super) enum Layout<'a> {
 pub(super) struct Laid {
     /// The binlog files, grouped by the primary that wrote them.
     pub(super) legs: Vec<BinlogLeg>,
-    /// Whether it has a transaction later than the restore target.
+    /// Whether the log fetched so far has a transaction later than the restore's target time.
     pub(super) goes_beyond: bool,
     /// The last log file written to disk, and its length so far in bytes.
     end: Option<(PathBuf, u64)>,
@@ -97,7 +97,8 @@ impl Laid {
         }
         let folder = match layout {
             Layout::Wal(folder) => folder.to_owned(),
-            // A copy that leads a second time may have rewritten the end of its earlier files.
+            // Use a new folder each time the primary changes: a node that is primary again may have rewritten the end of its
+            // earlier binlogs.
             Layout::Binlog(folder) => folder.join(self.legs.len().to_string()),
         };
         let place = folder.clone();

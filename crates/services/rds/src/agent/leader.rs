@@ -165,7 +165,7 @@ impl Member {
         assignment.write(&self.host, told, true, |_| {}).await
     }
 
-    /// Records the version that the engine runs, where its host had another one than the record says.
+    /// Writes the running engine's version to the instance's record, if the host had another version than the recorded one.
     pub(crate) async fn keep_version(&self, assignment: &Assignment) -> Result<bool, StepError> {
         let recorded = &assignment.instance().settings.engine_version;
         let Some(taken) = self.engine.as_ref().map(|engine| &engine.version) else {
@@ -258,7 +258,7 @@ pub(super) fn space_is_below(path: &std::path::Path, bytes: u64) -> bool {
         .is_ok_and(|fs| fs.blocks_available() * fs.fragment_size() < bytes)
 }
 
-/// Updates the objects that an earlier release created in the engine. If that fails, the engine serves anyway.
+/// Updates the internal SQL objects that an earlier Quorate release created. If that fails, the engine serves anyway.
 pub(crate) async fn keep_up_if_it_can(server: &dyn SqlServer, assignment: &Assignment) {
     if let Err(error) = server
         .keep_up(&assignment.instance().settings.master_username)

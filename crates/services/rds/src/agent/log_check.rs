@@ -1,6 +1,7 @@
-//! Compares a primary's log with its standby's and the archive's before its engine restarts (`docs/design/older-copies.md`).
+//! Detects lost commits before a primary's engine restarts, by comparing its log with the standby's and the archive's
+//! (`docs/design/older-copies.md`).
 //!
-//! Logs are read from their files: a running primary writes at once, and would hide that it was behind.
+//! Logs are read from their files: a running primary writes new log at once, which would hide that it was behind.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,8 +23,8 @@ use crate::decide::member::CopyFacts;
 use crate::model::Behind;
 
 const METHOD: &str = "rds.log-end";
-/// The timeout for the standby's node to report its log's end. The disk stamp already detects all but the last seconds of a
-/// rollback.
+/// The timeout for the standby's node to report the end of its log. It can be short: the stamp on the node's disk already detects a
+/// rolled-back disk, unless only seconds were lost.
 const STANDBY_WAIT: Duration = Duration::from_secs(3);
 const RETRY: Duration = Duration::from_millis(100);
 
@@ -154,7 +155,7 @@ impl Member {
     }
 }
 
-/// Reads a log off the async threads.
+/// Runs a blocking read of WAL or binlog files off the async threads.
 pub(super) async fn read_log<T: Send + 'static>(
     read: impl FnOnce() -> Result<T, EngineError> + Send + 'static,
 ) -> Result<T, StepError> {

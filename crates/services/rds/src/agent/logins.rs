@@ -1,8 +1,8 @@
 //! IAM database authentication: this node verifies login tokens for its engines.
 //!
-//! Engines ask their own node, whichever way a connection came to them. The catalog's view here says all that there is to know:
-//! whether the instance offers this, where its endpoints are, which access keys there are. So it works on after a failover, and
-//! for as long as the node serves at all.
+//! Engines ask their own node, however the connection reached them. The node's catalog view has all inputs: whether the instance
+//! enables IAM authentication, its endpoints, and the access keys. So verification keeps working after a failover, and for as long
+//! as the node serves.
 
 mod ways;
 
@@ -25,7 +25,7 @@ const MAKERS_ARE_MEMBERS_SINCE: u32 = 16;
 /// The service with which a node's engines verify IAM tokens, and its configuration.
 pub struct Logins {
     desk: LoginDesk,
-    /// Where gateways offer the endpoints that have no address of their own.
+    /// The IP address shared by the endpoints that have no address of their own.
     endpoint_address: IpAddr,
     /// Further names under which clients reach endpoints.
     endpoint_names: Vec<String>,
@@ -70,7 +70,8 @@ impl AgentHost {
         let (Some(install), Some(desk)) = (able, self.token_desk(member)) else {
             return TokenLogins::Refused;
         };
-        // Until the server is queried, assume that only the master user creates roles, and so must keep its password login.
+        // In these versions a role's creator becomes a member of it, yet must keep its password login. Until the server is queried,
+        // assume that only the master user creates roles.
         let is_member = install.version().major >= MAKERS_ARE_MEMBERS_SINCE;
         let password_users = is_member.then(|| master_user.to_owned());
         TokenLogins::Asked {

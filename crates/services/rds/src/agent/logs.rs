@@ -87,7 +87,7 @@ fn name_of(log: EngineLog, part: &LogStretch) -> String {
         EngineLog::Cache => unreachable!("no DB instance has this log"),
     };
     match part.hour_ms {
-        // As in 2026-12-22T13:00:00.000Z.
+        // An hourly log file's name ends in its hour, cut from a timestamp such as 2026-12-22T13:00:00.000Z.
         Some(ms) => {
             let hour = UnixMillis(ms).to_iso8601().replace('T', "-");
             let hour = hour.split(':').next().unwrap_or_default();
@@ -160,7 +160,7 @@ pub(crate) async fn keep(host: &AgentHost) {
 /// Runs log maintenance once for all members in a folder. Returns those for which it failed.
 fn keep_all(members: &Path, account: &EngineAccount) -> Vec<(PathBuf, EngineError)> {
     let now = UnixMillis::now();
-    // The folder is made by the agent that runs its members.
+    // A missing folder has no members yet: the agent that runs the members creates it.
     let entries = std::fs::read_dir(members).into_iter().flatten().flatten();
     let keep = |name: String| {
         let kept = LogFolder::new(members, &name)?.keep(account, now.0);

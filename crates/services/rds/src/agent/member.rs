@@ -38,18 +38,18 @@ pub(crate) struct Engine {
     pub(crate) server: Server,
     /// Whether the engine runs as the primary, and so accepts writes.
     pub(crate) leads: bool,
-    /// Digest of the parameters that it was last given.
+    /// A digest of the parameters that the engine was last given.
     pub(crate) digest: String,
     pub(crate) version: TakenVersion,
-    /// The class that it was started with.
+    /// The instance class that the engine was started with.
     pub(crate) class: String,
-    /// The settings that its audit plugin was last given; none before the first time.
+    /// The audit plugin settings that the engine was last given; none until they are first applied.
     pub(crate) audit: Option<Option<BTreeMap<String, String>>>,
-    /// Whether its clients were told to read only, as the storage is used up.
+    /// Whether the engine was made read-only for clients, because its storage is full.
     pub(crate) reads_only: bool,
-    /// The source that a MariaDB was told to follow.
+    /// The replication source that a MariaDB server was last pointed at.
     pub(crate) follows: Option<Source>,
-    /// The caveats that were reported in events since it started.
+    /// The replication hazards that were reported in events since the engine started.
     pub(crate) caveats: BTreeSet<Caveat>,
     pub(crate) archiving: Option<Archiving>,
     pub(crate) summing: Option<Summing>,
@@ -113,7 +113,7 @@ impl Drop for Engine {
     }
 }
 
-/// A member, with the state that its driver keeps between polls.
+/// One node's copy of a DB instance, with the state that its reconcile loop keeps between polls.
 pub(crate) struct Member {
     pub(crate) host: Arc<AgentHost>,
     pub(crate) resource_id: String,
@@ -123,7 +123,7 @@ pub(crate) struct Member {
     pub(crate) engine: Option<Engine>,
     /// When the node's lease ends.
     pub(crate) lease: watch::Receiver<Option<Instant>>,
-    /// The engine ended by itself since it was last started.
+    /// Whether the engine exited unexpectedly since it was last started.
     pub(crate) crashed: bool,
     /// Whether the last start failed for lack of disk space.
     pub(crate) storage_full: bool,
@@ -140,23 +140,23 @@ pub(crate) struct Member {
     pub(crate) relay: Option<crate::regions::Relay>,
     /// A snapshot that is being taken.
     pub(crate) taking: Option<Taking>,
-    /// An upgrade to another major version that is under way here, and what is left of one.
+    /// The major version upgrade in progress on this node, or the remains of one.
     pub(crate) upgrading: Option<Upgrading>,
     pub(crate) analyzing: Option<Analyzing>,
     /// Notified when a background copy, snapshot or upgrade step finishes.
     pub(crate) grown: Arc<Notify>,
     pub(crate) tries: Tries,
-    /// Whether the event about this member's lost copy has been emitted.
+    /// Whether the event about this member's lost data has been emitted.
     pub(crate) is_loss_reported: bool,
     pub(crate) starts: Starts,
     pub(crate) last_step: Option<MemberStep>,
-    /// The member's permit from the node's queue for heavy work, while such a step is due.
+    /// The member's permit from the node's queue that limits concurrent heavy work, held while a heavy reconcile step is due.
     pub(crate) turn: Option<Turn>,
     /// The member's entry in the node's queue for heavy work, for its next snapshot.
     pub(crate) snapshot_turn: Option<Turn>,
-    /// The catalog's keys that its driver watches.
+    /// The catalog keys that this member's reconcile loop watches.
     pub(crate) inputs: Vec<String>,
-    /// A restart that was ordered is under way.
+    /// Whether a requested reboot is in progress.
     pub(crate) rebooting: bool,
     /// The reason for an unrequested restart of the engine; none once it serves.
     pub(crate) restarts_as: Option<&'static str>,
@@ -260,7 +260,7 @@ impl Member {
         self.sync = SyncWatch::default();
     }
 
-    /// Sends the member's report with the next lease renewal, or at once if it is urgent.
+    /// Sends the member's status report to the catalog's leader with the next lease renewal, or at once if it is urgent.
     pub(crate) fn tell(&mut self, report: MemberReport) {
         let old = &self.report;
         let urgent = (report.engine, report.epoch) != (old.engine, old.epoch)

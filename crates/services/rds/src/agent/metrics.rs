@@ -40,7 +40,7 @@ struct Named {
     is_aurora: bool,
 }
 
-/// Reports until the future is dropped. Each engine has a task of its own, so that one that hangs holds up no other.
+/// Reports the engines' metrics until the future is dropped. Each engine has its own task, so that a hung engine delays no other.
 pub async fn report_metrics(host: Arc<AgentHost>) {
     let mut watched: BTreeMap<(String, Instant), JoinSet<()>> = BTreeMap::new();
     loop {

@@ -1,9 +1,9 @@
-//! The agent: runs in each node and drives the members that the catalog places there.
+//! The agent: runs in each node, and reconciles the members that the catalog places there.
 //!
-//! Owns the engines of its node and the copies under its data folder. Must not decide: `decide::member` and
-//! `decide::sync` say what is next, the agent does it and reports.
+//! Owns its node's engines and their data folders. Must not decide: `decide::member` and `decide::sync` choose the next step, and
+//! the agent executes it and reports.
 //!
-//! Each step starts from what is on disk and in the catalog, so an agent that was killed goes on where it was.
+//! Each step starts from the state on disk and in the catalog, so an agent that was killed resumes where it was.
 
 mod archiver;
 mod assignment;

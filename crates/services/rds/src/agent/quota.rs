@@ -25,10 +25,10 @@ use crate::model::{Event, EventCategory};
 use crate::offerings::InstanceClass;
 
 const REST_MIN: Duration = Duration::from_millis(40);
-/// Measuring takes about 1/N of the time, unless that means a longer rest than `SLOW_REST`.
+/// The pause between measurements of temporary files, as a multiple of the time that one takes. `SLOW_REST` caps the pause.
 const REST_FACTOR: u32 = 5;
 const SLOW_REST: Duration = Duration::from_secs(1);
-/// The minimum interval between events, so that a job that retries does not flood them.
+/// The minimum interval between quota events, so that a job that retries does not flood the event log.
 const EVENTS_APART: Duration = Duration::from_secs(60);
 /// An Aurora member has twice its class's memory for temporary files, and at least this.
 const LOCAL_GIB_MIN: u32 = 20;
@@ -51,7 +51,8 @@ pub struct Quota {
 }
 
 impl Quota {
-    /// Watches a member of an Aurora cluster, which has no `AllocatedStorage`.
+    /// Starts enforcing the quota of temporary files for an Aurora member. The quota follows from its class, as it has no
+    /// `AllocatedStorage`.
     #[must_use]
     pub fn of_class(
         host: &Arc<AgentHost>,

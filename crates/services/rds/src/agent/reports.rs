@@ -1,4 +1,4 @@
-//! Lets an agent read what another node reports to the catalog's leader.
+//! Lets an agent read the status reports that another node sends to the catalog's leader.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,10 +23,10 @@ pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
 }
 
 impl AgentHost {
-    /// A node's report under a key.
+    /// Fetches the status report that `node` keeps under `key`.
     ///
     /// # Errors
-    /// When it has none, or does not answer in time.
+    /// If the node has no such report, or does not answer in time.
     pub async fn report_of<T: DeserializeOwned>(
         &self,
         node: &NodeId,

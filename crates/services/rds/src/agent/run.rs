@@ -1,4 +1,4 @@
-//! The agent's loop: one driver for each member that is placed here, or whose copy lies here.
+//! The agent's main loop. It runs one reconcile loop for each member that is placed on this node, or whose data is still here.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -56,7 +56,7 @@ impl AgentHost {
     }
 }
 
-/// Drives this node's members until `stop`, then stops their engines cleanly.
+/// Runs a reconcile loop for each of this node's members until `stop`, then stops their engines cleanly.
 pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
     if let Err(e) = host.account.make_private_dir(&host.config.folder) {
         tracing::error!(error = %e, "the folder for copies cannot be created");

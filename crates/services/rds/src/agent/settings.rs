@@ -48,8 +48,8 @@ pub(crate) fn free_port(ip: IpAddr) -> Option<SocketAddr> {
 }
 
 impl Member {
-    /// Writes where the engine listens, when the catalog has it otherwise. Checked in every supervision round: the write at the
-    /// start may have failed, and no replica can follow an engine without an address.
+    /// Records the engine's listen address in the catalog, if it differs. It is checked in every supervision pass: the write at
+    /// startup may have failed, and replicas cannot connect without the address.
     pub(crate) async fn note_address(
         &self,
         assignment: &Assignment,
@@ -157,13 +157,13 @@ impl Member {
         self.prepare_place(&self.paths)
     }
 
-    /// Prepares the folder and certificates of a copy inside the member's folder.
+    /// Prepares the folder and certificates of a temporary data copy inside the member's folder.
     pub(crate) fn prepare_place(&self, place: &MemberPaths) -> Result<(), EngineError> {
         prepare_folder(&self.host, place, &self.resource_id)
     }
 }
 
-/// Where an engine listens: the address that the catalog has, when it is free, else another.
+/// Chooses an engine's listen address: the one in the catalog if it is free, else another.
 pub fn listen_address(
     host: &AgentHost,
     known: Option<SocketAddr>,

@@ -58,7 +58,7 @@ impl Drop for Taking {
 }
 
 impl Member {
-    /// Notes what came of the snapshot that was being taken, and begins the oldest that waits.
+    /// Records the outcome of the snapshot that was being taken, and starts the oldest pending snapshot.
     pub(crate) async fn keep_snapshots(
         &mut self,
         assignment: &Assignment,
@@ -178,8 +178,8 @@ impl Member {
         Ok(nodes.iter().all(has_reported))
     }
 
-    /// The instance's newest snapshot whose data files (packs) the next one may share. None is removed while the next one is
-    /// `creating`.
+    /// The instance's newest snapshot whose data files (packs) the next snapshot may share. No snapshot is removed while the next
+    /// one is `creating`.
     fn newest_in_packs(&self) -> Result<Option<SnapshotObject>, SnapshotError> {
         let all = self.host.catalog.view().list::<Snapshot>();
         let all = all

@@ -1,7 +1,7 @@
-//! Starting an engine that may refuse to.
+//! Starts an engine, and handles failures to start.
 //!
-//! A parameter of the group that keeps the engine from starting is found by starting without it: the instance serves, and an
-//! event says what is wrong. An engine that does not start for another reason is retried with backoff.
+//! If a parameter of the group keeps the engine from starting, the engine is started without it: the instance serves, and an event
+//! names the parameter. Other failures are retried with backoff.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -20,10 +20,10 @@ use crate::withheld::Withheld;
 
 /// How long an engine may take to recover and accept connections.
 pub(super) const START_TIMEOUT: Duration = Duration::from_secs(600);
-/// The minimum and maximum backoff between attempts.
+/// The minimum and maximum backoff between attempts to start an engine.
 const REST_MIN: Duration = Duration::from_millis(250);
 const REST_MAX: Duration = Duration::from_secs(60);
-/// How long an engine may fail to come up before the instance has failed: a full disk or a taken port may pass.
+/// How long an engine may fail to start before the instance is marked as failed. A full disk or a port in use may be temporary.
 const FAILED_AFTER: Duration = Duration::from_secs(8);
 
 /// The failed starts of an engine that does not come up, or only without some parameters.
@@ -40,9 +40,9 @@ pub(crate) struct Starts {
 /// The role and address that an engine is started with.
 pub(crate) struct Start {
     pub(crate) listen: SocketAddr,
-    /// The upstream that it follows; none when it leads.
+    /// The upstream that the engine replicates from; none for a primary.
     pub(crate) upstream: Option<Upstream>,
-    /// The follower that its commits wait for.
+    /// The name of the synchronous standby that the engine's commits wait for.
     pub(crate) waits_for: Option<String>,
     /// Whether the engine may run only while the node holds its lease.
     pub(crate) fenced: bool,
@@ -122,7 +122,8 @@ impl Member {
         Ok(())
     }
 
-    /// A standby that does not start with a new class or version cannot take over: the primary restarts in place.
+    /// Abandons the switchover for a class or version change, because the standby does not start with it. The primary restarts in
+    /// place instead.
     async fn give_up_renewal(&self, assignment: &Assignment) -> Result<(), StepError> {
         if assignment.instance().order != Some(Order::RenewStandby) {
             return Ok(());
@@ -142,7 +143,8 @@ impl Member {
         topology.role_of(&self.host.config.node) == Some(Role::Primary)
     }
 
-    /// Takes note of a step that failed while no engine runs. An instance whose engine does not come up for long has failed.
+    /// Records a reconcile step that failed while no engine runs. The instance is marked as failed if its engine stays down for
+    /// long.
     pub(crate) async fn note_failure(&mut self, error: &StepError) {
         let is_its_own = matches!(
             error,

@@ -1,4 +1,4 @@
-//! The planner's statistics of a server that was upgraded to another major version: they did not come with the data.
+//! Gathers planner statistics after a major version upgrade, which does not carry them over.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::agent::assignment::Assignment;
 use crate::agent::driver::StepError;
 use crate::agent::member::Member;
 
-/// The gathering of statistics. Ends when it is dropped.
+/// The task that gathers planner statistics. It is cancelled when dropped.
 pub struct Analyzing(JoinHandle<Result<(), EngineError>>);
 
 impl Drop for Analyzing {

@@ -1,4 +1,4 @@
-//! The steps of a member, one function each. Each may be interrupted anywhere and retried.
+//! The reconcile steps of a member, one function each. Each may be interrupted anywhere and retried.
 
 use std::time::Duration;
 
@@ -48,7 +48,8 @@ impl Member {
             MemberStep::Realign(upstream) => {
                 engine.realign(self, assignment, facts, &upstream).await?
             }
-            // A copy on which no server starts may have diverged from its new source. It is rebuilt, like one that cannot stream.
+            // A follower whose server fails to start may have diverged from its new source. It is rebuilt, like one that cannot
+            // stream.
             MemberStep::StartFollower(Some(_)) if self.starts.rests(assignment) => {
                 return engine.watch_unstarted(self, assignment, facts).await;
             }
@@ -104,7 +105,7 @@ impl Member {
         Ok(newest.is_some_and(|newest| newest.record.topology == *seen))
     }
 
-    /// Removes the copy of a member that is in no record, once a quorum read confirms that.
+    /// Removes this member's data once a quorum read confirms that no instance's record lists the member.
     pub(crate) async fn leave_when_gone(&mut self) -> Result<Progress, StepError> {
         let instances = self.host.catalog.list::<Instance>().await?;
         let node = &self.host.config.node;
@@ -118,7 +119,7 @@ impl Member {
         let mut instances = instances.iter().map(|stored| &stored.record);
         let instance = instances.find(|i| i.resource_id == self.resource_id);
         if instance.is_some_and(|instance| !may_forget_copies(instance)) {
-            // Keep this copy until the standby that replaces it is complete.
+            // Keep this former member's data until the standby that replaces it is fully built.
             return Ok(Progress::Waiting);
         }
         tracing::info!(resource = %self.resource_id, "this copy is no longer needed: it is removed");
@@ -220,7 +221,7 @@ impl Member {
         Ok(())
     }
 
-    /// Writes one event for a follower that has run, and has no data any more.
+    /// Emits one event about a standby or replica that once ran and has lost its data.
     async fn report_lost_copy(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         let own = assignment
             .instance()
@@ -269,8 +270,8 @@ impl Member {
         if self.mark_if_behind(assignment).await? {
             return Ok(());
         }
-        // Start a primary only on the newest record, and after fencing the writes in flight from this node's earlier incarnation.
-        // A late "in sync" must not apply to an engine that does not wait for its standby.
+        // Start a primary only on the newest record, after fencing catalog writes still in flight from before this node restarted.
+        // A delayed in-sync declaration must not apply to an engine that does not wait for its standby.
         if assignment
             .engine()
             .waits_from_start(self, assignment)

@@ -1,6 +1,7 @@
-//! How much a member's data takes, and whether clients may add to it.
+//! Measures a member's storage use, and decides whether clients may still write.
 //!
-//! Invariant: an engine whose storage is used up starts, or comes to lead, with clients that read only. Nobody writes in between.
+//! Invariant: an engine whose storage is full is already read-only for clients when it starts or is promoted. No write slips in
+//! between.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -17,7 +18,7 @@ use crate::decide::storage::{Allocation, LastHour};
 use crate::decide::temporary::TemporarySpace;
 use crate::model::DataReport;
 
-/// Measuring takes at most 1/N of a core's time.
+/// The pause between storage measurements, as a multiple N of the time that one takes. Measuring thus uses at most 1/N of a core.
 const REST: u32 = 50;
 /// The assumed maximum write rate, which sets how soon free storage is measured again.
 const FILLED_BYTES_A_SECOND: u64 = 1 << 30;
@@ -27,7 +28,7 @@ const CROWDED_REST: Duration = Duration::from_secs(100);
 /// The parameter that makes PostgreSQL's transactions read-only unless they ask to write.
 const READS_ONLY: &str = "default_transaction_read_only";
 
-/// The least time in which so many bytes can be written, up to the longest rest between two measurements.
+/// The shortest time in which `free_bytes` could be filled, capped at the longest pause between two storage measurements.
 pub(super) fn time_to_fill(free_bytes: u64) -> Duration {
     Duration::from_millis(free_bytes / (FILLED_BYTES_A_SECOND / 1_000)).min(REST_MAX)
 }
@@ -46,7 +47,7 @@ struct Measured {
 pub(crate) struct DataWatch {
     measuring: Option<JoinHandle<Measured>>,
     rests_until: Option<Instant>,
-    /// The most that was free on the disk since the last measurement, and how much less it is now.
+    /// The disk's peak free space since the last measurement. The next field is how far free space has fallen from that peak.
     disk_free_bytes_max: u64,
     disk_filled_bytes: u64,
     table_bytes: Option<u64>,
@@ -56,7 +57,7 @@ pub(crate) struct DataWatch {
     free_bytes: Option<u64>,
     grown_bytes: u64,
     last_hour: LastHour,
-    /// Whether the instance's storage is used up, so that clients should read only.
+    /// Whether the instance's allocated storage is full, so that clients should be read-only.
     is_used_up: bool,
     /// Whether the node's disk is down to its reserved space, which also makes clients read-only.
     pub(crate) is_disk_full: bool,
@@ -82,12 +83,12 @@ impl DataWatch {
         self.free_bytes > Some(6 * FILLED_BYTES_A_SECOND)
     }
 
-    /// Whether clients should read only.
+    /// Whether clients should be read-only, because the allocated storage or the disk is full.
     pub(crate) fn reads_only(&self) -> bool {
         self.is_used_up || self.is_disk_full
     }
 
-    /// Has PostgreSQL's clients read only, where they should.
+    /// Adds the PostgreSQL parameter that makes clients read-only, if the storage or the disk is full.
     pub(crate) fn restrict(&self, parameters: &mut BTreeMap<String, String>) {
         if self.reads_only() {
             parameters.insert(READS_ONLY.to_owned(), String::from("on"));
@@ -140,7 +141,7 @@ impl DataWatch {
 }
 
 impl Member {
-    /// Compares the data with the storage, as far as it was measured, and has it measured again from time to time.
+    /// Compares the data's last measured size with the allocated storage, and starts a new measurement when one is due.
     pub(crate) async fn watch_data(&mut self, assignment: &Assignment) {
         let is_measured = self
             .data

@@ -1,4 +1,4 @@
-//! Takes the checksums that a trial restore is compared with, on the engine that leads here.
+//! Computes the checksums that a trial restore is compared with, on the local primary.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -39,7 +39,7 @@ pub(super) enum SummingError {
 }
 
 impl Member {
-    /// Has the engine that leads take checksums, if the catalog asks for them.
+    /// Starts computing table checksums on the primary, if the catalog requests them for a trial restore.
     pub(crate) fn keep_summing(&mut self, assignment: &Assignment) -> Result<(), CatalogError> {
         let backup = self
             .backup()?
@@ -103,7 +103,7 @@ async fn take(
     })
 }
 
-/// Fetches checksums that were stored here.
+/// Fetches a trial restore's reference checksums from the archive.
 pub(super) async fn fetch(archive: &Archive, object: &str) -> Result<Checksums, SummingError> {
     let bytes = archive.fetch_bytes(&object.parse()?).await?;
     Ok(serde_json::from_slice(&bytes)?)

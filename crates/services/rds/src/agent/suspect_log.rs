@@ -1,4 +1,5 @@
-//! Shares findings of a suspect binlog between a MySQL or MariaDB standby and the backups, which both apply it.
+//! Handles a binlog that may not reproduce the primary's data. A MySQL or MariaDB standby and restores both apply the binlog, so
+//! they share such findings.
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Stored, Txn};
@@ -16,7 +17,8 @@ impl Member {
         Ok(suspect.is_some_and(|suspect| own.is_some() && suspect.standby == own))
     }
 
-    /// Has a new snapshot taken, as a restore would stop where this standby has.
+    /// Reports that this standby cannot apply the binlog. That triggers a new snapshot, because a restore would stop at the same
+    /// event.
     pub(super) async fn report_stopped_applier(
         &self,
         assignment: &Assignment,

@@ -19,7 +19,8 @@ const BARRIER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for commits to stop waiting for the standby.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The part of `standby_loss` that allows for a slow answer. A standby whose node has ended does not get it.
+/// The part of the standby timeout (`standby_loss`) that allows for a slow reply. It is not granted to a standby whose node has
+/// exited.
 const SLOW_ANSWER: Duration = Duration::from_secs(1);
 
 /// At most this much of the time between two polls counts as the standby's silence, because an idle primary is polled seldom.
@@ -28,7 +29,7 @@ const UNSEEN_MAX: Duration = Duration::from_millis(500);
 /// One incarnation of a standby: a fresh copy starts another.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct StandbyLife {
-    /// Its `application_name` in PostgreSQL.
+    /// The standby's `application_name` in PostgreSQL.
     pub(crate) name: String,
     incarnation: u32,
 }
@@ -50,7 +51,7 @@ pub(crate) struct Seen {
     pub(crate) progress: Option<u64>,
     /// Whether the standby has caught up.
     pub(crate) has_all: bool,
-    /// Whether it is close enough that commits would wait only briefly for it.
+    /// Whether the standby's lag is so small that commits would wait only briefly for it.
     pub(crate) is_near: bool,
 }
 
@@ -66,7 +67,7 @@ pub(crate) struct SyncWatch {
     pub(crate) alone: u64,
     /// When the standby was last caught up or making progress.
     well_at: Option<Instant>,
-    /// Whether it had caught up or made progress at the last poll.
+    /// Whether the standby had caught up or made progress at the last poll.
     pub(crate) is_well: bool,
 }
 
@@ -101,7 +102,7 @@ impl Member {
         let standby = StandbyLife::of(topology);
         let now = Instant::now();
         self.sync.see(seen, now);
-        // Waiting for one standby says nothing of the one that took its place.
+        // The engine may still wait for a replaced standby. That says nothing about whether the new standby is in sync.
         let waits_for_another = self.sync.waits_for.is_some() && self.sync.waits_for != standby;
         let facts = SyncFacts {
             in_sync: topology.in_sync,
@@ -194,8 +195,8 @@ impl Member {
         Ok(())
     }
 
-    /// Records whether the standby may be promoted, if the topology is unchanged. A negative is written even if the catalog
-    /// already has it, to fence a positive declaration that is still in flight.
+    /// Records whether the standby is in sync, and so may be promoted, if the topology is unchanged. False is written even if the
+    /// catalog already has it, to fence an in-sync declaration that is still in flight.
     async fn declare(&self, assignment: &Assignment, in_sync: bool) -> Result<(), StepError> {
         let seen = assignment.instance().topology.clone();
         let node = self.host.config.node.clone();

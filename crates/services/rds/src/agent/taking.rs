@@ -27,7 +27,7 @@ pub(crate) trait Source: Send {
 /// The parameters of a snapshot attempt, as passed to the engine.
 pub(crate) struct Wanted<'a> {
     pub(crate) snapshot: &'a Snapshot,
-    /// The attempt's working folder.
+    /// The snapshot attempt's working folder.
     pub(crate) place: &'a MemberPaths,
     /// Whether the snapshot streams to the archive, without a copy on the node's disk.
     pub(crate) streams: bool,
@@ -47,7 +47,7 @@ pub(crate) enum Format {
 pub(crate) struct Attempt {
     pub(super) place: MemberPaths,
     pub(super) archive: Archive,
-    /// The prefix of the names of its objects.
+    /// The prefix of the names of this snapshot attempt's objects in the archive.
     pub(super) stem: String,
     pub(super) format: Format,
     pub(super) log_from: Option<LogOffset>,
@@ -90,8 +90,8 @@ impl Attempt {
         })
     }
 
-    /// Uploads the files that `fill` adds, as data files (packs). `copied` makes the copy concurrently, and returns its
-    /// completion time.
+    /// Uploads the files that `fill` adds, as data files (packs). The future `copied` copies the engine's data concurrently, and
+    /// returns its completion time.
     pub(super) async fn store_packs(
         &self,
         copied: impl Future<Output = Result<UnixMillis, SnapshotError>>,
@@ -103,7 +103,7 @@ impl Attempt {
         };
         let stored =
             async { Ok(packs::store_packs(&self.archive, &self.stem, earlier, fill).await?) };
-        // The copy comes first: when it fails, its reason says more than the stream that it has cut short.
+        // Poll the data copy first: if it fails, its error is more informative than that of the upload that it has cut short.
         let (complete_at, manifest) = tokio::try_join!(biased; copied, stored)?;
         let name = packs::store_manifest(&self.archive, &self.stem, &manifest).await?;
         Ok(SnapshotObject {

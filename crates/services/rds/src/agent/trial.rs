@@ -1,4 +1,5 @@
-//! Trial restores: the newest backup is restored aside, compared with its source, read through and thrown away, so that it is known to be of use.
+//! Trial restores, which verify that backups are usable. The newest backup is restored to a scratch folder, compared with its
+//! source, read in full, and discarded.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -24,7 +25,7 @@ use crate::model::{
 const POLL_EVERY: Duration = Duration::from_secs(5);
 /// The scratch folder for trial restores, next to the members' folders.
 const FOLDER: &str = "trials";
-/// How many tables that differ an event names.
+/// The most mismatching tables that a trial restore's event names.
 const NAMED_MAX: usize = 5;
 
 /// Makes the trial restores that the catalog asks of this node, one at a time, for ever.
@@ -127,7 +128,7 @@ async fn try_restore(
     tried
 }
 
-/// The sentence that tells users how much was compared.
+/// The event sentence that tells users how much data a trial restore compared with its source.
 fn compared(comparison: &Comparison, sums: Result<&TakenChecksums, &str>) -> String {
     if let Err(why) = sums {
         return format!("It was not compared with checksums of the source: {why}");

@@ -36,7 +36,8 @@ impl Member {
         server: Server,
     ) -> Result<bool, StepError> {
         let Some(wanted) = &assignment.instance().upgrade else {
-            // A step that still runs continues briefly: its folder is removed before the next start.
+            // The record no longer requests an upgrade. If a background task of it is still running, its folder is removed only
+            // before the next start.
             let ended = self.upgrading.take().is_some_and(|it| it.is_idle());
             if ended {
                 self.paths.discard_upgrade()?;
@@ -92,7 +93,8 @@ impl Member {
         }))
     }
 
-    /// Has an empty copy made for the later version, and the data checked against it.
+    /// Starts a major upgrade's compatibility check: creates an empty data folder of the target version, and checks the data
+    /// against it.
     fn begin_check(
         &mut self,
         assignment: &Assignment,
@@ -107,7 +109,7 @@ impl Member {
         Ok(())
     }
 
-    /// The parameters of the later version, and the group that they come from.
+    /// The engine parameters for a major upgrade's target version, and their parameter group.
     pub(super) fn later_parameters(
         &self,
         instance: &Instance,

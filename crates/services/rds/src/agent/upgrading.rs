@@ -8,7 +8,7 @@ use tokio::task::JoinHandle;
 use quorate_base::UnixMillis;
 use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
 
-/// How far a node is with an upgrade.
+/// The phase of a major version upgrade on this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Phase {
     /// The upgrade's folder is prepared and the data is checked, while the old server runs.
@@ -31,7 +31,7 @@ pub struct Upgrading {
     pub began: UnixMillis,
     phase: Phase,
     task: JoinHandle<Result<(), EngineError>>,
-    /// Notified when a step finishes.
+    /// Notified when a background task of the upgrade finishes.
     done: Arc<Notify>,
 }
 
@@ -68,7 +68,7 @@ impl Upgrading {
         matches!(self.phase, Phase::Changing | Phase::Whole)
     }
 
-    /// Whether the copy is still incomplete, and so cannot be committed.
+    /// Whether the upgraded copy of the data is still incomplete, so that the upgrade cannot be committed.
     #[must_use]
     pub fn grows(&self) -> bool {
         self.phase != Phase::Whole
@@ -98,7 +98,7 @@ impl Upgrading {
         Ok(self.phase)
     }
 
-    /// The last step before the server is stopped.
+    /// Runs the upgrade's last preparations on the old server, before that is stopped.
     ///
     /// # Errors
     /// If an SQL statement on the server fails.

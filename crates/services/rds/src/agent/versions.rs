@@ -1,7 +1,7 @@
-//! Which of this host's engines runs the data that is there.
+//! Chooses which of this host's engine versions runs a member's data.
 //!
-//! A host's own upgrades bring new versions, and replace programs under a running node. So the version is checked again at each
-//! start, and the record follows what runs.
+//! The host's package upgrades add versions, and replace binaries under a running node. So the version is checked again at each
+//! start, and the catalog record is updated to match.
 
 use quorate_engines::EngineError;
 
@@ -36,12 +36,12 @@ impl TakenVersion {
         differs.then_some(self.runs.as_str())
     }
 
-    /// Whether a record asks for another version since the start.
+    /// Whether the catalog record has requested another engine version since the engine started.
     pub fn is_outdated(&self, record: &str) -> bool {
         record != self.recorded && record != self.runs
     }
 
-    /// Whether a record asks for a version that can run the same data.
+    /// Whether the engine version in the catalog record is of the running version's release series, and so can run the same data.
     pub fn is_of_series(&self, record: &str) -> bool {
         let series = |version| series_of(Program::of_version(version), program_version(version));
         series(&self.runs) == series(record)

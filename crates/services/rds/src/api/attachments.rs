@@ -1,4 +1,5 @@
-//! Roles and activity streams. Both are only recorded: engines call no other service, and no activity is sent anywhere.
+//! Associated IAM roles and activity streams. Both are only stored: engines call no other service, and no activity is sent
+//! anywhere.
 
 use quorate_control::{Txn, retry};
 use quorate_wire::xml::Element;
@@ -12,7 +13,8 @@ use crate::model::{ActivityStream, AssociatedRole, Instance, Recorded, id_of_clu
 const ROLES_MAX: usize = 20;
 const TEXT_CHARS_MAX: usize = 2_048;
 
-/// The kind of resource that has roles. Its name is a part of request parameters, elements and error codes.
+/// The kind of resource that has IAM roles: instance or cluster. Its name is a part of request parameters, XML elements and error
+/// codes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Owner {
     Instance,

@@ -27,14 +27,14 @@ pub(crate) struct Backups {
     snapshots: Arc<Mirror<Snapshot>>,
 }
 
-/// An instance with automated backups, which may be gone.
+/// An instance that has automated backups. It may have been deleted.
 pub(crate) struct Source {
     pub(crate) id: String,
     pub(crate) resource_id: String,
     pub(crate) settings: Settings,
     created_at: UnixMillis,
     is_there: bool,
-    /// Its region, if that is another one.
+    /// The instance's region, if it is not this one.
     region: Option<RegionName>,
 }
 
@@ -143,7 +143,7 @@ fn sources(fleet: &Fleet, backups: &Backups) -> Vec<Source> {
     all
 }
 
-/// The instance whose backups a restore reads, and what the restore begins with.
+/// The instance whose backups a point-in-time restore reads, with the snapshot and log to restore.
 pub(crate) async fn source(
     context: &Context<'_>,
     to: Option<UnixMillis>,

@@ -19,7 +19,7 @@ pub(crate) struct Context<'a> {
     pub(crate) account: &'a AccountId,
     /// The request's `Host` header.
     pub(crate) called: Option<&'a str>,
-    /// The request as the client sent it, for the tables of request parameters.
+    /// The request as the client sent it, which the declarative tables of request parameters validate.
     pub(crate) request: Request<'a>,
     /// Its parameters. Those of a request about a Multi-AZ DB cluster may have the names that DB instances use.
     pub(crate) params: Params<'a>,
@@ -47,7 +47,7 @@ impl Context<'_> {
         Ok(self.catalog().commit(txn).await?)
     }
 
-    /// Writes a new record that refers to no other. `taken` is the error where the id is in use.
+    /// Writes a new record that refers to no other. `taken` builds the error if the id is in use.
     pub(crate) async fn insert<R: Record>(
         &self,
         id: &str,
@@ -75,8 +75,8 @@ impl Context<'_> {
         .to_string()
     }
 
-    /// The id in the catalog of a DB instance or DB snapshot with this identifier: of a Multi-AZ DB cluster or of its snapshot where
-    /// the request is about one.
+    /// The catalog id of a DB instance or DB snapshot with this identifier. In a request about a Multi-AZ DB cluster, it is that of
+    /// the cluster or its snapshot.
     pub(crate) fn record_id(&self, identifier: String) -> String {
         if self.of_cluster {
             id_of_cluster(&identifier)
@@ -94,7 +94,7 @@ impl Context<'_> {
         }
     }
 
-    /// The kind of owner in the name of a master password's secret.
+    /// The resource kind, `db` or `cluster`, in the name of a managed master password's secret.
     pub(crate) fn secret_kind(&self) -> &'static str {
         if self.of_cluster { "cluster" } else { "db" }
     }

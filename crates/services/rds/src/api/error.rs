@@ -52,7 +52,8 @@ error_table! {
         ClusterRoleExists(arn: String) => bad("DBClusterRoleAlreadyExists"), "The role {arn}, or another one for its feature, is associated already.";
         ClusterRoleNotFound(arn: String) => absent("DBClusterRoleNotFound"), "The role {arn} is not associated with this feature.";
         InvalidClusterState(why: String) => bad("InvalidDBClusterStateFault"), "{why}";
-        // AWS has one code where a cluster names the group, and another where the group itself is asked for.
+        // AWS has two error codes for a missing cluster parameter group: one if a cluster request names it, and one for requests
+        // about the group itself.
         ClusterParameterGroupNotFound(name: String) => absent("DBClusterParameterGroupNotFound"), "DBClusterParameterGroup not found: {name}";
         ClusterGroupNotFound(name: String) => absent("DBParameterGroupNotFound"), "DBClusterParameterGroup not found: {name}";
         ClusterEndpointNotFound(name: String) => bad("DBClusterEndpointNotFoundFault"), "DBClusterEndpoint {name} not found.";
@@ -99,7 +100,7 @@ pub(crate) type Result<T, E = RdsError> = std::result::Result<T, E>;
 /// The result of a handler: the content of its answer's result element, which is empty for actions that have none.
 pub(crate) type Reply = Result<Vec<Element>>;
 
-/// Refuses request parameters that conflict with each other or with the resource.
+/// The error for request parameters that conflict with each other or with the resource.
 pub(crate) fn refused<T>(why: impl Into<String>) -> Result<T> {
     Err(RdsError::InvalidCombination(why.into()))
 }

@@ -28,7 +28,7 @@ impl Filters {
         Ok(Filters(filters))
     }
 
-    /// Whether an item passes. `matches` says whether it has one value of one filter.
+    /// Whether an item passes all filters. `matches(name, value)` says whether the item has that value for that filter.
     pub(crate) fn pass(&self, matches: impl Fn(&str, &str) -> bool) -> bool {
         self.0
             .iter()

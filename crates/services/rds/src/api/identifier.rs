@@ -32,7 +32,7 @@ pub(crate) fn group_name(params: &Params<'_>, name: &str) -> Result<String> {
     identifier(name, params.required(name)?, GROUP_NAME_CHARS_MAX)
 }
 
-/// Checks a DB subnet group's name, whose characters are more: periods, underscores and spaces, too.
+/// Validates a DB subnet group's name. Unlike other names, it may also contain periods, underscores and spaces.
 pub(crate) fn subnet_group_name(text: &str) -> Result<String> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | ' ');
     if text.is_empty() || text.len() > GROUP_NAME_CHARS_MAX || !text.chars().all(allowed) {

@@ -15,7 +15,7 @@ use crate::model::{Host, Instance};
 /// AWS's name for a newer minor version.
 const UPGRADE: &str = "db-upgrade";
 
-/// A newer minor version that an instance's hosts offer.
+/// A newer minor version that is installed on an instance's hosts.
 struct Offered {
     version: String,
     /// The user's opt-in: `immediate`, `next-maintenance`, or none.

@@ -1,4 +1,4 @@
-//! Shared steps of restores into a later version, or into Aurora.
+//! Steps shared by restores into a later engine version, and restores of an instance's data into Aurora.
 
 use crate::api::engines::Engines;
 use crate::api::error::refused;

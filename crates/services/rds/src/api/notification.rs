@@ -7,7 +7,7 @@ use super::event::{category_word, source_word};
 use crate::clusters::model::Cluster;
 use crate::model::{Event, EventSource, EventSubscription, Instance, id_of_cluster};
 
-/// The prefixes of event messages, each with its number in "Amazon RDS event categories and event messages".
+/// Maps the prefix of each event message to its event number in AWS's "Amazon RDS event categories and event messages".
 #[rustfmt::skip]
 const NUMBERS: &[(&str, u16)] = &[
     ("Backing up DB instance", 1),
@@ -25,7 +25,7 @@ const NUMBERS: &[(&str, u16)] = &[
 ];
 
 impl EventSubscription {
-    /// Whether an event is to be published.
+    /// Whether this subscription's filters match the event, so that it is published.
     pub fn covers(&self, event: &Event) -> bool {
         let has = |category: &String| {
             event
@@ -56,7 +56,7 @@ impl Event {
         )
     }
 
-    /// The message, with its source's present tags.
+    /// The SNS message for this event, with the current tags of the event's source.
     pub fn notification(&self, view: &View) -> Result<Value, CatalogError> {
         let id = &self.source_id;
         let of_instance = |id: &str| {
@@ -73,7 +73,7 @@ impl Event {
         };
         let source = source_word(self.source);
         let region = self.source_arn.split(':').nth(3).unwrap_or_default();
-        // Handlers take the region and the event's number out of these links.
+        // Subscribers parse the region and the event's number out of these URLs.
         Ok(json!({
             "Event Source": source,
             "Event Time": self.at.to_iso8601().replace('T', " ").replace('Z', ""),

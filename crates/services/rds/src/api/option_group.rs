@@ -25,14 +25,14 @@ pub(crate) fn default_of(engine: &str, engine_version: &str) -> String {
     format!("{DEFAULT_PREFIX}{engine}-{major}")
 }
 
-/// The group that an instance is in.
+/// The name of the option group that an instance with these settings is in.
 pub(crate) fn of_settings(settings: &Settings) -> String {
     let default = || default_of(&settings.engine, &settings.engine_version);
     settings.option_group.clone().unwrap_or_else(default)
 }
 
-/// The group that a request names for an instance of this engine and version, `before` where it names none. None stands for the
-/// default one.
+/// The option group that a request names for an instance of this engine and version, or `before` if it names none. None stands for
+/// the default group.
 pub(crate) async fn asked(
     context: &Context<'_>,
     engine: &str,

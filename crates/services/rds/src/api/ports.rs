@@ -1,4 +1,4 @@
-//! Where endpoints are: a port of an address leads to one database.
+//! Allocation of endpoint addresses. Each IP and port leads to one database.
 
 use std::collections::BTreeMap;
 
@@ -9,8 +9,8 @@ use crate::api::{Context, RdsError, Result};
 use crate::clusters::model::Cluster;
 use crate::clusters::records::{endpoints, writer_endpoint_id};
 
-/// Adds to a transaction that it gives new endpoints their addresses, which were free on this gateway. If another gateway claimed
-/// one concurrently, the request is retried and gets another.
+/// Adds new endpoints' claims of their addresses to a transaction. The addresses were free on this gateway. If another gateway
+/// claimed one concurrently, the request is retried and gets another.
 pub(crate) async fn claim_new<'e>(
     context: &Context<'_>,
     txn: Txn,
@@ -23,7 +23,7 @@ pub(crate) async fn claim_new<'e>(
     })
 }
 
-/// As `claim_new`, for all endpoints of a cluster; those that it has keep their addresses.
+/// Adds the address claims of all endpoints of a cluster to a transaction. Existing endpoints keep their addresses.
 pub(crate) async fn claim_of_cluster(
     context: &Context<'_>,
     txn: Txn,
@@ -37,7 +37,7 @@ pub(crate) async fn claim_of_cluster(
     claim_new(context, txn, addresses).await
 }
 
-/// Adds to a transaction that it moves an endpoint to this address.
+/// Adds an existing endpoint's claim of a new address to a transaction.
 pub(crate) async fn claim_other(
     context: &Context<'_>,
     fleet: &Fleet,

@@ -50,7 +50,7 @@ pub(crate) fn change(context: &Context<'_>, engine: &str, recorded: &mut Recorde
         .iter()
         .any(|verb| context.request.action.starts_with(verb));
     if is_new {
-        // Replicas and restores begin with their source's settings, but not with these.
+        // Replicas and restores inherit their source's settings, but not its IAM roles or activity stream.
         (recorded.roles, recorded.activity_stream) = (Vec::new(), None);
     }
     if let Some(name) = params.text("CACertificateIdentifier") {
@@ -179,7 +179,7 @@ pub(crate) fn snapshot_key(
     recorded.key.clone().or_else(default)
 }
 
-/// The lists of an instance or a cluster that are recorded: exported logs and security groups.
+/// The XML lists of an instance's or cluster's exported logs and security groups.
 pub(crate) fn lists(recorded: &Recorded, security_groups: &[String]) -> [Element; 2] {
     let logs = Element::texts(
         "EnabledCloudwatchLogsExports",

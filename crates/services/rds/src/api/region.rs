@@ -13,11 +13,11 @@ use crate::logs::NodeLogs;
 pub struct RdsRegion {
     /// The region's name.
     pub name: RegionName,
-    /// Its zones, in the order of their letters.
+    /// The region's Availability Zones, in alphabetical order.
     pub zones: Vec<ZoneName>,
-    /// Its catalog.
+    /// The region's catalog.
     pub catalog: Catalog,
-    /// Its links to other regions.
+    /// The region's links to other regions.
     pub links: Arc<Links>,
     /// When the default windows for backups and maintenance begin.
     pub window_hour: WindowHour,
@@ -25,9 +25,9 @@ pub struct RdsRegion {
     pub endpoint_address: IpAddr,
     /// The host that is reported for endpoints.
     pub endpoint_host: EndpointHost,
-    /// The endpoint to which EC2 is forwarded.
+    /// Looks up subnets at the external endpoint to which EC2 calls are forwarded, if one is configured.
     pub subnets: Option<Arc<dyn SubnetSource>>,
-    /// Whether the nearest version of an engine stands in for one that no host has.
+    /// Whether the nearest installed engine version substitutes for a requested one that no host has.
     pub nearest_versions: bool,
     /// The allocator of endpoint addresses.
     pub ports: Arc<dyn EndpointPorts>,

@@ -1,4 +1,4 @@
-//! The service as the gateway sees it.
+//! The RDS service, as the gateway calls it.
 
 use http::StatusCode;
 use quorate_base::RegionName;

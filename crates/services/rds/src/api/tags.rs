@@ -56,7 +56,7 @@ pub(crate) async fn of_resource(context: &Context<'_>, kind: &str, id: &str) -> 
 /// A change of tags; none for a request that only reads them.
 pub(super) type Edit<'e> = Option<&'e (dyn Fn(&mut Tags) + Sync)>;
 
-/// The tags of the resource that the request names, after the edit.
+/// Applies `edit`, if any, to the tags of the resource that the request names, and returns them.
 async fn visit(context: &Context<'_>, edit: Edit<'_>) -> Result<Tags> {
     let name = context.params.required("ResourceName")?;
     if let Some(global) = name.strip_prefix(&GlobalCluster::arn(context.account, "")) {

@@ -1,4 +1,5 @@
-//! The steps of a deployment that need no server. So a switchover ends, one way or the other, even if its agents are gone.
+//! The controller's steps of a blue/green deployment, which need no database server. So a switchover completes or is canceled even
+//! if its agents are down.
 
 use std::time::Duration;
 
@@ -105,7 +106,7 @@ impl DeploymentController {
     }
 }
 
-/// The sides that remain become ordinary databases.
+/// The transaction that removes a blue/green deployment's record. Its remaining sides become ordinary databases.
 fn removal(view: &View, pair: &Pair) -> Result<Option<Txn>, CatalogError> {
     let deployment = &pair.stored.record;
     let is_done = |side: &Option<Side>, state: &SideState| {

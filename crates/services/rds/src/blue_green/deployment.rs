@@ -13,7 +13,8 @@ use crate::model::{Instance, Tag};
 /// A blue/green deployment. Id in the catalog: `BlueGreenDeploymentIdentifier`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Deployment {
-    /// The time of this stage that went into scanning tables. It holds up no client, so it does not count against the timeout.
+    /// The time spent scanning tables in the current stage. Scans block no client, so they do not count against the switchover's
+    /// timeout.
     #[serde(default)]
     pub scan_ms: u64,
     /// `BlueGreenDeploymentName`.
@@ -40,14 +41,14 @@ pub struct Deployment {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SideState {
     pub(crate) resource_id: String,
-    /// Its last ARN, for the time after its deletion.
+    /// This side's last ARN, which is still reported after the side is deleted.
     pub(crate) arn: String,
     pub(crate) trouble: Option<String>,
     /// Whether this side's logical replication (publications or subscriptions) was removed when the deployment ended.
     pub(crate) is_unlinked: bool,
 }
 
-/// The settings that the green side gets once it is detached.
+/// The settings that the green side gets once it is detached from the blue side's physical replication.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Target {
     pub(crate) version: String,
@@ -58,25 +59,26 @@ pub(crate) struct Target {
     pub(crate) cluster_group: Option<String>,
 }
 
-/// How far a deployment is.
+/// The stage of a blue/green deployment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stage {
     /// The blue side is checked, and begins to retain its changes for replication. The green one is its read replica.
     Publishing,
     /// The green side replays the blue side's log up to this position, from which the blue side retains its changes.
     Copying(Position),
-    /// The replica is promoted, at this position or later.
+    /// The green replica is being promoted, at this log position or later.
     Detaching(Position),
     /// The green side gets its version, class and parameter groups.
     Upgrading,
-    /// The green side gets its standby, replicas and readers, and subscribes.
+    /// The green side gets its standby, replicas and readers, and subscribes to the blue side's changes.
     Subscribing,
     /// The green side replicates the blue side's changes.
     Following,
-    /// The green side is closed to clients, and the tables are compared. The switchover is canceled at this time.
+    /// The green side is closed to clients, and its tables are compared with the blue side's. The field is the switchover's
+    /// deadline.
     Comparing(UnixMillis),
-    /// Both sides are closed to clients, and the last changes are applied. The switchover is canceled at this time, or when blue
-    /// leaves this epoch.
+    /// Both sides are closed to clients, and the last changes are applied. The switchover is canceled at this deadline, or if the
+    /// blue side's epoch changes from this one.
     Closed(UnixMillis, Epoch),
     /// The green side has all changes, and opens to clients. The switchover can no longer be canceled.
     Opening,
@@ -84,7 +86,7 @@ pub enum Stage {
     Completed,
     /// The deployment cannot go on, for this reason.
     Invalid(String),
-    /// Both sides stop replicating, and then the record goes.
+    /// The blue/green deployment is being deleted: both sides stop replicating, and then its record is removed.
     Deleting,
 }
 
@@ -96,7 +98,7 @@ impl Stage {
         )
     }
 
-    /// Whether replication has ended for good.
+    /// Whether replication from the blue side to the green side has ended permanently.
     pub(crate) fn is_over(&self) -> bool {
         matches!(self, Stage::Completed | Stage::Invalid(_) | Stage::Deleting)
     }
@@ -116,8 +118,8 @@ impl Deployment {
         (!reports.is_empty()).then(|| reports.join(" "))
     }
 
-    /// Invalidates the deployment after a disaster, because the sides come back from different points in time. The controller
-    /// then opens the blue one.
+    /// Invalidates the blue/green deployment after disaster recovery, because its sides are restored to different points in time.
+    /// The controller then opens the blue side to clients.
     pub(crate) fn abandon(&mut self) {
         if !self.stage.is_over() {
             self.stage = Stage::Invalid(String::from(
@@ -126,7 +128,7 @@ impl Deployment {
         }
     }
 
-    /// Whether its agents still need both writers to run.
+    /// Whether the blue/green deployment still needs the writers of both sides to run.
     pub fn needs_writers(&self) -> bool {
         !self.blue.is_unlinked || !self.green.is_unlinked
     }

@@ -55,7 +55,7 @@ impl Pair {
         let accesses = match stage {
             Stage::Comparing(_) => Some([Open, Closed]),
             Stage::Closed(..) => Some([Closed, Closed]),
-            // Wait until the green side is unlinked: before that, a write to the old side would still be replicated.
+            // Wait until the green side has stopped replicating: before that, a write to the old blue side would still reach it.
             Stage::Completed if self.stored.record.green.is_unlinked || self.green.is_none() => {
                 Some([ReadOnly, Open])
             }
@@ -72,7 +72,7 @@ impl Pair {
         self.stored.record.stage = stage;
     }
 
-    /// Ends a switchover before its point of no return.
+    /// Cancels a blue/green switchover that has not passed its point of no return.
     pub(crate) fn cancel(&mut self, why: impl Into<String>) {
         self.stored.record.canceled = Some(why.into());
         self.enter(Stage::Following);
@@ -101,7 +101,8 @@ impl Pair {
         }))
     }
 
-    /// Adds the changes from this state to `next`, on condition that none of the three records has changed.
+    /// Adds the changes from this state to `next` to `txn`. They commit only if the deployment's record and both sides' records are
+    /// unchanged.
     pub(crate) fn write(
         &self,
         view: &View,

@@ -69,7 +69,8 @@ impl Side {
 }
 
 impl Pair {
-    /// Gives the green side the blue one's standby, backups, replicas and readers. Returns the further records.
+    /// Gives the green side a standby, backups, replicas and readers like the blue side's. Returns a transaction with the
+    /// additional records.
     pub(super) fn complete_green(&mut self) -> Txn {
         let deployment = &mut self.stored.record;
         let mut txn = Txn::new();

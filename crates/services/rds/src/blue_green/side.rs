@@ -1,4 +1,4 @@
-//! The blue or the green side: a DB instance or an Aurora cluster.
+//! The blue or the green side of a blue/green deployment: a DB instance or an Aurora cluster.
 
 use std::net::SocketAddr;
 
@@ -29,18 +29,18 @@ macro_rules! either {
     };
 }
 
-/// A side's writer, while it serves.
+/// The writer of a blue/green deployment's side, while it serves.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Writer {
     pub(crate) node: NodeId,
-    /// The resource id under which its node knows it.
+    /// The resource id under which the writer's node knows its server.
     pub(crate) member: String,
     pub(crate) address: SocketAddr,
     pub(crate) epoch: Epoch,
 }
 
 impl Side {
-    /// Finds a side by its resource id; none once its deletion has begun.
+    /// Finds a blue/green deployment's side, an instance or a cluster, by resource id; none once its deletion has begun.
     pub(crate) fn find(view: &View, resource_id: &str) -> Result<Option<Side>, CatalogError> {
         let instance = view
             .lookup(resource_id, |it: &Instance| it.resource_id == resource_id)?
@@ -62,7 +62,7 @@ impl Side {
         either!(self, it => &it.record.resource_id)
     }
 
-    /// The kind in its ARN.
+    /// The resource type in this database's ARN: `db` or `cluster`.
     pub(crate) fn kind(&self) -> &'static str {
         if matches!(self, Side::Instance(_)) {
             "db"
@@ -123,7 +123,7 @@ impl Side {
         matches!(self, Side::Instance(it) if it.record.settings.multi_az || it.record.topology.standby().is_some())
     }
 
-    /// Whether this side is available, with no change due or under way.
+    /// Whether this blue or green database is available, with no change due or in progress.
     pub(crate) fn is_settled(&self) -> bool {
         match self {
             Side::Instance(Stored { record, .. }) => {
@@ -146,7 +146,7 @@ impl Side {
         }
     }
 
-    /// Whether this side cannot start.
+    /// Whether this blue or green database cannot start.
     pub(crate) fn has_failed(&self) -> bool {
         let is_failure = |status| matches!(status, Status::Failed | Status::IncompatibleParameters);
         match self {
@@ -158,7 +158,8 @@ impl Side {
         }
     }
 
-    /// Whether this side is settled, with its standby, its replicas and its planner's statistics.
+    /// Whether this blue or green database is available with no change pending, and has its standby, replicas and planner
+    /// statistics.
     pub(crate) fn is_complete(&self, view: &View) -> Result<bool, CatalogError> {
         let is_ready = match self {
             Side::Instance(Stored { record, .. }) => {
@@ -184,7 +185,7 @@ impl Side {
         })
     }
 
-    /// The identifiers of this side's read replicas, or of its DB instances if it is a cluster.
+    /// The identifiers of this blue or green database's read replicas, or of its DB instances if it is a cluster.
     pub(crate) fn parts(&self, view: &View) -> Result<Vec<String>, CatalogError> {
         Ok(match self {
             Side::Instance(_) => self.replicas(view)?.into_iter().map(|it| it.id).collect(),
@@ -192,7 +193,7 @@ impl Side {
         })
     }
 
-    /// Whether this side has followers that a switchover would leave behind.
+    /// Whether this blue or green database has replicas that a switchover would leave behind.
     pub(crate) fn has_other_followers(&self, view: &View) -> Result<bool, CatalogError> {
         let replicas = self.replicas(view)?;
         let is_own = |id: &str| {
@@ -214,7 +215,7 @@ impl Side {
         )
     }
 
-    /// Whether its running engines have the parameters and the master password of its record.
+    /// Whether this database's running engines have the parameters and the master password that its record requests.
     pub(crate) fn is_in_force(&self, view: &View) -> Result<bool, CatalogError> {
         let group = |name: &str| {
             view.read::<ParameterGroup>(name)

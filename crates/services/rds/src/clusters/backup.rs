@@ -10,8 +10,8 @@ use quorate_volume::protocol::Lsn;
 use crate::clusters::model::{Attempt, Cluster, ClusterBackup, ClusterSnapshot, LogChain};
 use crate::model::SnapshotStatus;
 
-/// The linear backoff after a failed attempt, per attempt up to three. It is capped because segments retain log for an archiver
-/// for only a minute.
+/// The backoff after a failed log archiving attempt, multiplied by the attempt's number up to three. The cap is needed because
+/// storage segments retain log for an archiver for only a minute.
 pub const ARCHIVER_PAUSE_MS: u64 = 10_000;
 const ARCHIVER_PAUSES_MAX: u32 = 3;
 /// The next step in choosing the node that archives the log.
@@ -19,13 +19,13 @@ const ARCHIVER_PAUSES_MAX: u32 = 3;
 pub enum ArchiverDecision {
     /// Leave the archiver as it is, for now.
     Wait,
-    /// The attempt has ended, for this reason.
+    /// The current log archiving attempt has ended, for this reason.
     Over(String),
-    /// This node makes this attempt.
+    /// Start a new log archiving attempt on a node.
     Begin {
         /// The node.
         node: NodeId,
-        /// The attempt's number.
+        /// The sequence number of the archiving attempt.
         number: u32,
     },
 }
@@ -82,7 +82,7 @@ pub fn bases_of<'a>(
     snapshots.filter_map(base).collect()
 }
 
-/// Whether a cluster is paused, and all that it wrote is archived. Its archiver then has nothing to report.
+/// Whether a serverless cluster is paused, and all of its log is archived. Its archiver then has nothing to report.
 #[must_use]
 pub fn is_archived_asleep(cluster: &Cluster, log: &ClusterBackup) -> bool {
     cluster
@@ -91,7 +91,7 @@ pub fn is_archived_asleep(cluster: &Cluster, log: &ClusterBackup) -> bool {
         .is_some_and(|(since, chain)| chain.until > since)
 }
 
-/// The gapless stretches (chains) of a cluster's archived log. For a paused cluster, the open one extends to now.
+/// The gapless stretches (chains) of a cluster's archived log. For a paused cluster, the chain that is still open extends to `now`.
 #[must_use]
 pub fn chains_at(cluster: &Cluster, log: &ClusterBackup, now: UnixMillis) -> Vec<LogChain> {
     let mut chains = log.chains.clone();

@@ -1,9 +1,9 @@
-//! The records of DB clusters, and what follows from records alone.
+//! The records of DB clusters, and the logic that depends only on those records.
 //!
-//! Owns the records of clusters and of their members, which are DB instances, too. Must not know how a cluster's volume is
-//! made or mounted: `quorate-aurora` carries out what the records say.
+//! Owns the records of clusters and of their members, which are DB instances too. Must not know how a cluster's volume is created
+//! or mounted: `quorate-aurora` carries out what the records say.
 //!
-//! An agent changes a cluster only by the functions of [`records`], so that endpoints always say what the cluster does.
+//! An agent changes a cluster only through the functions of [`records`], so that its endpoints always match its state.
 
 pub mod backup;
 pub mod fixture;

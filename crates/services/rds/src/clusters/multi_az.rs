@@ -32,7 +32,8 @@ pub fn endpoints(id: &str, instance: &Instance) -> BTreeMap<String, Endpoint> {
     };
     // Sessions on a reader that keeps running stay connected when the writer changes.
     let reading = |at, targets| endpoint(at, Epoch::FIRST, targets, true);
-    // The writer's connections need the relay, which intercepts cancel requests that could interrupt a commit.
+    // Connections to the writer must go through the gateway's relay, which intercepts cancel requests that could interrupt a
+    // commit.
     let writing = |at, targets| endpoint(at, topology.epoch, targets, false);
     let writer: Vec<SocketAddr> = writer_target(instance).into_iter().collect();
     let readers: Vec<SocketAddr> = topology

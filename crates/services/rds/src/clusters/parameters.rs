@@ -1,4 +1,4 @@
-//! The parameters that a member's engine should run with: the cluster's group under the member's own.
+//! The parameters that a cluster member's engine should run with: the cluster's parameter group, overridden by the member's own.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub struct MemberParameters {
     pub digest: String,
 }
 
-/// The settings of both groups. A parameter that both set has the member's value.
+/// Merges a cluster's and a member's parameter groups. A parameter that both set has the member's value.
 #[must_use]
 pub fn merge_groups(
     cluster_group: Option<&ClusterParameterGroup>,

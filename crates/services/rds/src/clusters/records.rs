@@ -25,14 +25,14 @@ pub fn change(stored: &Stored<Cluster>, record: &Cluster) -> Txn {
     change_in(Txn::new(), stored, record)
 }
 
-/// Adds to a transaction what [`change`] does.
+/// Adds to `txn` the replacement of a cluster's record, and of the endpoints that change with it.
 pub fn change_in(txn: Txn, stored: &Stored<Cluster>, record: &Cluster) -> Txn {
     let before = endpoints(&stored.id, &stored.record);
     let after = endpoints(&stored.id, record);
     write_endpoints(txn.replace(stored, record), &before, &after)
 }
 
-/// Adds to a transaction that it writes a cluster that was not there, with its endpoints.
+/// Adds the creation of a cluster and its endpoints to a transaction.
 pub fn insertion(txn: Txn, id: &str, record: &Cluster) -> Txn {
     let txn = txn.insert(id, record);
     endpoints(id, record)
@@ -106,7 +106,7 @@ pub fn writer_serves(cluster: &Cluster, at: &At<'_>, address: SocketAddr) -> Opt
     Some(record)
 }
 
-/// Records that a reader's engine answers queries at `address`, over a view of the volume at the epoch.
+/// Records that a reader's engine serves queries at `address`, on a snapshot of the volume at this epoch.
 ///
 /// None when the member is the writer or not on this node, the epoch is over, or engines should not run.
 #[must_use]
@@ -151,7 +151,7 @@ pub fn member_failed(cluster: &Cluster, at: &At<'_>, why: &str) -> Option<Cluste
     Some(record)
 }
 
-/// Records that the writer runs another version than the one that was recorded. None when the record has another one by now.
+/// Records that the writer runs engine version `runs` instead of `recorded`. None if the record no longer has `recorded`.
 #[must_use]
 pub fn version_taken(
     cluster: &Cluster,
@@ -167,8 +167,8 @@ pub fn version_taken(
     Some(record)
 }
 
-/// Commits an upgrade, once the volume has all data in the target version. The next writer to open the volume swaps that data in,
-/// at another epoch. None when the member does not write at this one, or no upgrade is under way.
+/// Commits a major upgrade, once the volume has all data in the target version. The next writer to open the volume swaps that data
+/// in, at a new epoch. None if the member is not the writer at this epoch, or no upgrade is in progress.
 #[must_use]
 pub fn upgraded(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     let writes = cluster.is_writer(at.member) && cluster.epoch == at.epoch;
@@ -252,7 +252,7 @@ pub fn volume_opened(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     })
 }
 
-/// Records that a member's engine restarted as ordered. None when nothing was ordered.
+/// Records that a member's engine has rebooted as requested. None if no reboot was requested.
 #[must_use]
 pub fn member_rebooted(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     let mut record = cluster.clone();
@@ -303,7 +303,7 @@ pub fn volume_wants(volume: &Volume, groups: u32) -> Option<Volume> {
     })
 }
 
-/// The member that makes a change, if the record places it on that node and is at that epoch.
+/// The member that `at` names, if the cluster's record still has the node and the epoch in `at`.
 fn member_at<'c>(cluster: &'c mut Cluster, at: &At<'_>) -> Option<&'c mut ClusterMember> {
     let epoch = cluster.epoch;
     cluster

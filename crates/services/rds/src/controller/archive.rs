@@ -1,6 +1,6 @@
-//! Tells the owners of instances and clusters with automated backups when a node cannot use the archive, and when it can again.
+//! Notifies the owners of instances and clusters with automated backups when a node cannot use the archive, and when it can again.
 //!
-//! Any node counts: a failover or a move may bring the work there.
+//! Every node counts, because a failover or a move may make it responsible for the backups.
 
 use std::collections::BTreeMap;
 

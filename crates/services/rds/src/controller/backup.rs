@@ -1,5 +1,5 @@
-//! Automated backups of instances: snapshots ordered each day, removed with the log that follows them when they are too old or
-//! their instance is gone.
+//! Automated backups of instances. Snapshots are requested daily. They are removed with their log when they expire or their
+//! instance is deleted.
 
 use quorate_backup::{Expired, decide_expiry};
 use quorate_control::{Plan, Stored, Txn};
@@ -214,8 +214,8 @@ fn plan_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
         Some(cluster) => id_of_cluster(&format!("rds:{cluster}-{time}")),
         None => format!("rds:{}-{time}", stored.id),
     };
-    // After a gap in the log, nothing is restorable until this snapshot exists. So add seconds to a taken name instead of waiting
-    // a minute.
+    // After a gap in the log, nothing is restorable until this snapshot exists. So if its name is taken, append the seconds instead
+    // of waiting a minute.
     let with_second = |minute: &str| name(&format!("{minute}-{:02}", world.now.0 / 1_000 % 60));
     let ordered = ordered_snapshot(world, stored, name);
     let (id, txn) = ordered.or_else(|| ordered_snapshot(world, stored, with_second))?;

@@ -8,7 +8,7 @@ use crate::events::ResourceOwner;
 pub struct ControllerConfig {
     /// The region and account that own the resources, for ARNs in events.
     pub owner: ResourceOwner,
-    /// How long a standby's zone may stay away before another zone gets the standby.
+    /// How long a standby's zone may be unreachable before the standby is rebuilt in another zone.
     pub standby_replace_after_ms: u64,
     /// The interval between trial restores of an instance's backups; 0 disables them.
     pub backup_trial_every_ms: u64,

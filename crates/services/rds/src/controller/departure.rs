@@ -12,7 +12,7 @@ use crate::controller::world::World;
 use crate::decide::sync::{CAUGHT_UP_BYTES, CAUGHT_UP_MS};
 use crate::model::{Desired, EventCategory, Instance, MemberState};
 
-/// The next step of an instance's member away from a node that leaves.
+/// Plans the next step of moving an instance's member off a node that is being decommissioned.
 pub(super) fn plan_departure(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let instance = &stored.record;
     if instance.desired != Desired::Running || !instance.topology.is_serving() {
@@ -36,7 +36,7 @@ pub(super) fn plan_departure(world: &World, stored: &Stored<Instance>) -> Option
     }
 }
 
-/// The member to replace because its node is leaving the region.
+/// The node of the member that must be replaced, because that node is being decommissioned.
 fn outgoing<'i>(world: &World, instance: &'i Instance) -> Option<&'i NodeId> {
     let topology = &instance.topology;
     let member = if instance.source.is_some() {
@@ -70,7 +70,7 @@ fn has_caught_up(world: &World, instance: &Instance, successor: &NodeId) -> bool
     })
 }
 
-/// Places the member's replacement, in the same zone if that has another node.
+/// Places a replacement for the member on the node `outgoing`, in the same zone if that has another node.
 fn plan_successor(world: &World, stored: &Stored<Instance>, outgoing: &NodeId) -> Option<Plan> {
     let instance = &stored.record;
     let version = &instance.settings.engine_version;
@@ -91,8 +91,8 @@ fn plan_successor(world: &World, stored: &Stored<Instance>, outgoing: &NodeId) -
     Some(change(world, stored, &record, &[], &what))
 }
 
-/// Swaps the replacement in for the outgoing member. The primary waits for it, and says that it is in sync, as for any new
-/// standby.
+/// Swaps the replacement in for the outgoing member. As with any new standby, the primary then waits for it and declares it in
+/// sync.
 fn plan_change_over(
     world: &World,
     stored: &Stored<Instance>,

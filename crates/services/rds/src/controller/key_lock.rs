@@ -105,7 +105,8 @@ impl KeyLockController {
     }
 }
 
-/// AWS's events 0420 and 0419, with their categories. AWS has none for a deleted key.
+/// AWS's events 0420 and 0419, for a KMS key that becomes unusable or usable again, with their categories. AWS has none for a
+/// deleted key.
 fn event_of(lock: Option<KeyLock>, resource: &str) -> (String, EventCategory) {
     let key = format!("KMS encryption key for database {resource}");
     match lock {

@@ -1,7 +1,7 @@
-//! The controller: runs where the catalog's leader is, takes decisions and writes them down.
+//! The controller of DB instances. It runs on the catalog's leader, makes decisions and writes them to the catalog.
 //!
-//! Owns placement, failover, statuses and the end of deleted instances. Must not touch an engine. Each write is
-//! conditional on the record that it was decided on, so a controller that was deposed does no harm.
+//! Owns placement, failover, statuses and the removal of deleted instances. Must not touch an engine. Each write is conditional on
+//! the record that it was decided on, so a deposed controller does no harm.
 
 mod archive;
 mod backup;

@@ -1,4 +1,4 @@
-//! Pending changes that are due: from `pending` into the settings in force.
+//! Applies an instance's pending modifications to its settings when they are due.
 
 use quorate_base::is_within_window;
 use quorate_control::{Endpoint, Plan, Stored, Txn};
@@ -100,7 +100,7 @@ fn replace<T>(setting: &mut T, by: Option<T>) {
     }
 }
 
-/// Applies the changes that depend on no other, and need no restart.
+/// Applies the pending changes that are independent of all others, and need no restart.
 fn set_plain(settings: &mut Settings, pending: PendingChanges) {
     replace(&mut settings.iam_authentication, pending.iam_authentication);
     replace(&mut settings.multi_az, pending.multi_az);
@@ -137,7 +137,7 @@ fn take(
     };
     // A class or version change always needs a restart, even if the parameters stay the same.
     if pending.class.is_some() || pending.engine_version.is_some() {
-        // A major upgrade makes the standby anew.
+        // A major upgrade rebuilds the standby.
         let is_major = record.upgrade.is_some();
         record.order = Some(if is_major {
             Order::Reboot
@@ -163,7 +163,7 @@ fn take(
         record.storage.grown_at = Some(world.now);
     }
     let asked = pending.endpoint.unwrap_or(record.endpoint);
-    // Another endpoint may have come to this address since it was asked for.
+    // Another endpoint may have claimed this address since the port change was requested.
     let claimed = world
         .ports
         .claim(Txn::new(), asked, &member_endpoint_id(&stored.id));
@@ -199,13 +199,13 @@ fn take(
     plan
 }
 
-/// Adds the endpoint's claim of its address, which was free in this snapshot.
+/// Adds to `txn` the endpoint's claim of its address, which was free in the controller's snapshot of the catalog.
 fn claim(world: &World, txn: Txn, id: &str, endpoint: &Endpoint) -> Txn {
     let claimed = world.ports.claim(txn.clone(), endpoint.at, id);
     claimed.unwrap_or(txn)
 }
 
-/// The endpoint as it is, with the record's address.
+/// The instance's current endpoint record, moved to the address in `record`.
 pub(super) fn moved_endpoint(
     world: &World,
     stored: &Stored<Instance>,

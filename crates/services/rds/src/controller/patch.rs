@@ -1,4 +1,4 @@
-//! Minor versions that instances take by themselves in their maintenance windows.
+//! Automatic minor version upgrades of instances, in their maintenance windows.
 
 use quorate_control::{Plan, Stored};
 
@@ -8,7 +8,7 @@ use crate::decide::patch::{is_patched_now, newer_version};
 use crate::model::{EventCategory, Host, Instance, Status};
 use crate::offerings::{program_version, series_of, version_key};
 
-/// Has an instance take the newest minor version of its hosts, when that is due.
+/// Plans an automatic upgrade to the newest minor version on the instance's hosts, when that is due.
 pub(super) fn plan_patch(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let instance = &stored.record;
     if !is_patched_now(instance, world.now) {
@@ -22,8 +22,8 @@ pub(super) fn plan_patch(world: &World, stored: &Stored<Instance>) -> Option<Pla
     Some(order_patch(world, stored, version, &message))
 }
 
-/// Has a read replica take the minor version that its source is about to take, if it can: an older server may not read a newer
-/// one's log.
+/// Plans upgrading a read replica to the minor version that its source is about to get, if possible. An older server may not read a
+/// newer one's log.
 pub(super) fn plan_replica_patch(world: &World, source: &Stored<Instance>) -> Option<Plan> {
     let version = source.record.pending.engine_version.as_ref()?;
     let replica = world.replicas(&source.id).find(|Stored { record, .. }| {
@@ -47,7 +47,8 @@ pub(super) fn plan_replica_patch(world: &World, source: &Stored<Instance>) -> Op
     Some(order_patch(world, replica, version.clone(), &message))
 }
 
-/// Whether a read replica is still taking the version that its source is to take. One whose node is away holds nothing up.
+/// Whether the source's minor upgrade must wait for a read replica that is still upgrading. A replica on an unreachable node is not
+/// waited for.
 pub(super) fn awaits_replica(world: &World, source: &Stored<Instance>) -> bool {
     let Some(version) = &source.record.pending.engine_version else {
         return false;

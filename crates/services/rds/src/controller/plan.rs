@@ -241,7 +241,7 @@ fn plan_last_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> 
     }
 }
 
-/// Whether a planned failover had better wait: clients would stand still while the standby applies what it has received.
+/// Whether a planned failover should wait, because clients would stall while the standby applies its backlog of received log.
 fn awaits_replay(world: &World, instance: &Instance) -> bool {
     let standby = instance.topology.standby();
     let report = standby.and_then(|(node, _)| world.report(node, &instance.resource_id));
@@ -264,7 +264,7 @@ fn only_standby_has_space(world: &World, instance: &Instance) -> bool {
     is_full(primary) == Some(true) && is_full(standby) == Some(false)
 }
 
-/// A read replica becomes an instance of its own: its agent promotes the engine when it sees that it follows nobody.
+/// Plans a read replica's promotion to a standalone instance. Its agent promotes the engine once the record has no source.
 fn plan_promotion(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let instance = &stored.record;
     if instance.order != Some(Order::Promote) {
@@ -370,7 +370,7 @@ fn plan_status(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
         .iter()
         .all(|(node, member)| member.state == MemberState::Stopped || !world.roster.is_alive(node));
     let facts = StatusFacts {
-        // Skip this check for an available instance: it evaluates formulas, and that status does not depend on it.
+        // Skip the parameter check for an available instance: it evaluates formulas, and that status does not depend on it.
         parameters_in_force: instance.status != Status::Available
             && parameters_in_force(instance, group),
         space: space_of(world, instance),

@@ -7,7 +7,8 @@ use super::world::World;
 use crate::clusters::records::member_endpoint_id;
 use crate::model::{EventCategory, Instance, MemberState, Order};
 
-/// Undoes the promotion of a copy that has lost commits, or continues with such a copy once a user has accepted the loss.
+/// Plans recovery from a primary that has lost commits: undoes its promotion, or continues with its data once a user has accepted
+/// the loss.
 pub(super) fn plan_resumption(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let topology = &stored.record.topology;
     if !topology.is_primary_behind() || topology.in_sync {

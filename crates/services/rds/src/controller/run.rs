@@ -23,7 +23,7 @@ pub struct RdsController {
 }
 
 impl RdsController {
-    /// A controller that goes by `config`.
+    /// Creates the controller of DB instances.
     #[must_use]
     pub fn new(config: ControllerConfig) -> RdsController {
         RdsController {

@@ -1,7 +1,8 @@
-//! The second standby of a Multi-AZ DB cluster: each of its zones has one member, and two of the three take readers.
+//! The second, asynchronous standby of a Multi-AZ DB cluster. Each of the cluster's three zones has one member, and both standbys
+//! serve reads.
 //!
-//! Commits wait for one standby. When that does not answer, the other takes its place, so the cluster has a member that may lead
-//! as long as two zones are there.
+//! Commits wait for one standby. If that stops responding, the other takes its place. So the cluster has a promotable member as
+//! long as two zones are up.
 
 use quorate_base::{NodeId, ZoneName};
 use quorate_control::{Plan, Stored};

@@ -13,7 +13,7 @@ fn primary_report(world: &World, instance: &Instance) -> Option<MemberReport> {
     world.report(primary, &instance.resource_id)
 }
 
-/// Whether the primary has free space, as its agent reported last. The agent may not have heard yet of storage that was added.
+/// Whether the primary has free space, by its agent's last report. The agent may not know yet of storage that was just added.
 pub(super) fn space_of(world: &World, instance: &Instance) -> DiskSpace {
     let Some(report) = primary_report(world, instance) else {
         return DiskSpace::Unknown;
@@ -109,7 +109,7 @@ fn take_size(record: &mut Instance, size: u32) {
         .filter(|most| *most >= size);
 }
 
-/// A sentence on logs that take more than a tenth of the storage.
+/// An event sentence that points out retained logs, if they take more than a tenth of the storage.
 fn held_logs(allocation: Allocation, log_bytes: u64) -> Option<String> {
     (log_bytes > allocation.free_bytes(0) / 10).then(|| {
         format!(

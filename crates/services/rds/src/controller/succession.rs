@@ -1,7 +1,8 @@
-//! An instance that takes over another one's name takes over the address that clients know by that name.
+//! An instance that takes over another instance's name also takes over that instance's endpoint address.
 //!
-//! At AWS an endpoint is made of the name, so people replace an instance by renaming it and giving its name to a restored one. Here
-//! clients may hold an address instead, and a renamed instance keeps its own. They would go on with the old data.
+//! At AWS the endpoint derives from the name. So users replace an instance by renaming it and giving its name to a restored one.
+//! Here clients may hold an IP address instead, and a renamed instance keeps its address. Without the exchange they would keep
+//! using the old data.
 
 use quorate_control::{Plan, Stored};
 
@@ -25,7 +26,8 @@ pub(super) fn plan_succession(world: &World, heir: &Stored<Instance>) -> Option<
         let former = other.record.former_name.as_ref();
         other.id != heir.id
             && former.is_some_and(|former| former.id == heir.id && former.at == record.endpoint)
-            // With another port clients need another connection string at AWS too.
+            // Exchange addresses only if both instances requested the same port. Otherwise clients would need a new connection
+            // string at AWS too.
             && record.settings.port_asked == heir.record.settings.port_asked
     };
     let old = world.instances.iter().find(had_the_name)?;

@@ -1,4 +1,4 @@
-//! Upgrades to other major versions: begun, and given a snapshot before the data is upgraded.
+//! Starts major version upgrades, and requests the pre-upgrade snapshot.
 
 use quorate_control::{Plan, Stored, Txn};
 

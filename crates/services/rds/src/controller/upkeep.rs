@@ -33,7 +33,8 @@ pub enum UpkeepError {
     NoArchive,
 }
 
-/// Removes snapshots of instances that are to go, whenever this node's voter leads the catalog; until the future is dropped.
+/// Removes the instance snapshots that are marked for deletion, whenever this node leads the catalog. Runs until the future is
+/// dropped.
 pub async fn run_snapshot_upkeep(
     replica: Arc<Replica>,
     archive: Option<Archive>,
@@ -169,7 +170,7 @@ fn may_go(snapshot: &Snapshot, all: &[Stored<Snapshot>]) -> bool {
     snapshot.status == SnapshotStatus::Deleting && !(has_packs && all.iter().any(is_taken))
 }
 
-/// Removes a snapshot's objects, and what attempts have left, but for what another snapshot needs.
+/// Removes a snapshot's archive objects, including leftovers of failed attempts, except those that another snapshot needs.
 async fn remove_objects(
     archive: &Archive,
     snapshot: &Snapshot,

@@ -34,13 +34,13 @@ pub struct World {
     pub(crate) snapshots: Arc<Mirror<Snapshot>>,
     /// The instances' continuous backups, by resource id.
     pub(crate) backups: Arc<Mirror<InstanceBackup>>,
-    /// The instances of other regions that this one follows.
+    /// The instances in other regions whose data or backups this region replicates.
     pub(crate) following: Vec<Stored<Following>>,
-    /// The other regions that follow instances of this one.
+    /// The records of other regions that replicate instances of this region.
     pub followers: Vec<Stored<Follower>>,
     /// The catalog view, for the records that few decisions need.
     pub view: View,
-    /// The nodes.
+    /// The region's nodes, with their liveness and latest reports.
     pub roster: Roster,
     hosts: BTreeMap<String, Host>,
 }
@@ -114,8 +114,7 @@ impl World {
         self.roster.report(node, &MemberReport::key(resource_id))
     }
 
-    /// Where a member of this engine version goes: to a host that has just this one, else to one with another minor
-    /// version of it.
+    /// Chooses the node for a member: a host with exactly this engine version, or else one with another minor version of it.
     pub(crate) fn place(
         &self,
         engine_version: &str,

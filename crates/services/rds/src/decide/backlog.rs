@@ -1,13 +1,13 @@
-//! Whether a standby of MySQL or MariaDB could serve at once.
+//! Tracks whether a MySQL or MariaDB standby could take over at once.
 //!
-//! The standby acknowledges what it has received, and serves only when it has applied that too. A statement that was quick on the
-//! primary can take it many minutes.
+//! The standby acknowledges binlog when it receives it, but can serve only after applying it. A statement that was quick on the
+//! primary can take the standby many minutes.
 
 use std::time::{Duration, Instant};
 
 use crate::model::Takeover;
 
-/// A standby that is further behind for longer than this does not take over within seconds.
+/// A standby cannot take over within seconds if its apply lag exceeds this, and it has been behind for at least this long.
 const SLOW: Duration = Duration::from_secs(10);
 
 /// An agent's tracking of its standby's apply backlog.
@@ -18,8 +18,8 @@ pub struct Backlog {
 }
 
 impl Backlog {
-    /// Takes in how many whole seconds ago the change that is being applied was logged; none when all is applied. `is_ordered` says
-    /// whether a planned failover is asked for.
+    /// Records the standby's apply lag in whole seconds (`behind_s`; none when all is applied), and returns how soon it could take
+    /// over. `is_ordered` says whether a planned failover is requested.
     pub fn poll(&mut self, behind_s: Option<u64>, is_ordered: bool, now: Instant) -> Takeover {
         self.behind_since = behind_s.map(|_| self.behind_since.unwrap_or(now));
         self.ordered_since = is_ordered.then(|| self.ordered_since.unwrap_or(now));
@@ -41,7 +41,8 @@ impl Backlog {
 mod tests {
     use super::*;
 
-    /// Rows: the second of the poll, how far behind, whether ordered; then whether a failover waits, and whether it is slow.
+    /// Checks a sequence of polls. Each row has the poll's second, the standby's lag, and whether a failover is requested. Then
+    /// come the expected `waits` and `is_slow`.
     fn play(rows: &[(u64, Option<u64>, bool, bool, bool)]) {
         let start = Instant::now();
         let mut backlog = Backlog::default();

@@ -1,4 +1,4 @@
-//! When automated snapshots of an instance are taken, and when they go with the log that follows them.
+//! Decides when an instance's automated snapshots are taken, and when they expire together with their archived log.
 
 use quorate_backup::{
     BASE_AGE_MAX_MS, Base, Expired, Restorable, Unrestorable, decide_expiry, decide_restore,
@@ -93,7 +93,8 @@ pub fn choose_restore(
     })
 }
 
-/// Decides what is due. `automated` are the instance's snapshots, by their identifiers; `log` is what is archived of its log.
+/// Decides the next step of an instance's automated backups. `automated` are its snapshots, by identifier; `log` describes its
+/// archived log.
 #[must_use]
 pub fn decide_backup<'s>(
     instance: &Instance,
@@ -136,8 +137,8 @@ pub fn decide_backup<'s>(
     let began = automated.iter();
     let began = began.map(|(_, s)| (s.created_at, s.status == SnapshotStatus::Failed));
     let window = &instance.settings.backup_window;
-    // Take a new snapshot after a failed trial restore, or log that a standby could not apply: later restores must not depend on
-    // those.
+    // Take a new snapshot after a failed trial restore, or after log that a standby could not apply. Later restores must not depend
+    // on the suspect snapshot or log.
     let failed = log.trial.as_ref().filter(|trial| trial.failure.is_some());
     let suspect_since = log.suspect.as_ref().map(|suspect| suspect.since);
     let doubted = failed.map(|trial| trial.began).max(suspect_since);
@@ -166,8 +167,9 @@ fn expired(
         return None;
     }
     if days > 0 {
-        // Expire nothing without an open chain. A new chain's offsets continue the previous chain's; if that were deleted they
-        // would restart, and a snapshot from before the gap would pass for a base of the later log.
+        // Expire nothing unless the log is being archived (a chain is open). A new chain continues the previous chain's offsets,
+        // and they would restart if that were deleted. A snapshot from before the gap would then be mistaken for a base of the
+        // later log.
         open_chain(&log.chains)?;
         let start = retention_start(&log.chains, bases, now);
         return decide_expiry(&log.chains, bases, days, start);
@@ -307,7 +309,7 @@ mod tests {
     async fn a_chain_that_has_ended_stays_until_the_next_one_begins() {
         let instance = instance(1, ago(0)).await;
         let (mut log, bases) = with_log(&instance, 2);
-        // Nothing was archived after the only base.
+        // No log was archived after the only base snapshot.
         log.chains[0].runs.truncate(1);
         log.chains[0].ended = Some(String::from("a gap"));
         let (id, second) = &bases[1];

@@ -31,19 +31,21 @@ impl Disk {
         self.free_bytes.saturating_sub(self.reserve_bytes() * 3 / 2)
     }
 
-    /// Whether clients should read only.
+    /// Whether the disk is so full that clients should be read-only. `are_stopped` is the current state, for hysteresis.
     #[must_use]
     pub fn stops_writes(self, are_stopped: bool) -> bool {
         self.free_bytes < self.reserve_bytes() || (are_stopped && self.spare_bytes() == 0)
     }
 
-    /// Whether a follower should not run: it writes whatever its primary on another disk sends.
+    /// Whether the disk is so full that a follower must stop, since it writes whatever its primary sends. `is_stopped` is the
+    /// current state.
     #[must_use]
     pub fn stops_follower(self, is_stopped: bool) -> bool {
         self.free_bytes < self.reserve_bytes() / if is_stopped { 2 } else { 4 }
     }
 
-    /// Whether a primary may move here. It must not move to a disk that is about to be full too, least of all to the same one.
+    /// Whether this disk has enough space for its standby to be promoted. A primary must not fail over to a nearly full disk, least
+    /// of all to its own.
     #[must_use]
     pub fn has_space_to_lead(self) -> bool {
         self.free_bytes >= (2 * self.reserve_bytes()).max(4 * RESERVE_BYTES_MIN)

@@ -9,14 +9,14 @@ use quorate_base::NodeId;
 
 use crate::model::{Desired, MemberState, Order, Topology};
 
-/// The inputs of the decision: one consistent snapshot of the catalog and the leader's sessions.
+/// The inputs of the failover decision: one consistent snapshot of the catalog and of the nodes' sessions.
 #[derive(Debug, Clone)]
 pub struct FailoverFacts<'a> {
     /// The instance's topology.
     pub topology: &'a Topology,
-    /// Whether engines should run.
+    /// Whether the instance's engines should be running, stopped or deleted.
     pub desired: Desired,
-    /// The user's last order.
+    /// The user's last one-off request, such as a reboot with failover.
     pub order: Option<&'a Order>,
     /// Whether the primary's node may still act on its lease.
     pub primary_alive: bool,
@@ -24,7 +24,7 @@ pub struct FailoverFacts<'a> {
     pub standby_alive: bool,
     /// Whether the primary's disk is full while the standby's has space.
     pub only_standby_has_space: bool,
-    /// Whether the primary's node is to leave the region, and the standby's is not.
+    /// Whether the primary's node is being decommissioned, and the standby's is not.
     pub only_standby_stays: bool,
 }
 
@@ -44,7 +44,7 @@ pub enum FailoverDecision {
     RestartPrimary,
 }
 
-/// Decides who leads.
+/// Decides whether to keep, restart or replace an instance's primary.
 #[must_use]
 pub fn decide_failover(facts: &FailoverFacts<'_>) -> FailoverDecision {
     let FailoverFacts {

@@ -8,7 +8,8 @@ use crate::model::KeyLock;
 pub(crate) enum Phase {
     Running,
     Stopped,
-    /// An operation is under way. It ends first, as a half-done upgrade or restore could not be started again.
+    /// An operation on the instance or cluster is in progress. It finishes before the stop, as a half-done upgrade or restore could
+    /// not be restarted.
     Busy,
 }
 
@@ -19,7 +20,8 @@ pub(crate) enum KeyStep {
     Stay,
 }
 
-/// The resource's next key lock state, and whether to stop or start its engines; none if nothing is due.
+/// Decides whether to stop or start a resource because of its KMS key's state. Also returns the resource's new key lock; none if
+/// nothing is due.
 pub(crate) fn decide_key_lock(
     phase: Phase,
     mark: Option<KeyLock>,

@@ -2,11 +2,10 @@
 
 use crate::model::{Desired, EventCategory, Instance, MemberState, Status};
 
-/// The inputs of the status decision, besides the record.
+/// The inputs for deciding an instance's status, besides its record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StatusFacts {
-    /// Whether the primary runs with the parameters that class, version and group ask for, none waiting for a
-    /// restart.
+    /// Whether the primary runs with the parameters that its class, version and parameter group call for, with no restart pending.
     pub parameters_in_force: bool,
     /// Whether the primary can take more data.
     pub space: DiskSpace,
@@ -17,13 +16,13 @@ pub struct StatusFacts {
 /// Whether a primary can take more data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskSpace {
-    /// There is no report.
+    /// The primary has not reported its free space.
     Unknown,
     /// The primary has enough space.
     Enough,
     /// The file system that holds the data is full.
     NoneOnDisk,
-    /// The allocated storage is used up: clients read only.
+    /// The allocated storage is full, so clients are read-only.
     UsedUp,
     /// The storage was used up, but more has been added: clients can write again shortly.
     Added,

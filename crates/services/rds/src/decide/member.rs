@@ -1,11 +1,11 @@
-//! Decides an agent's next step for a member's copy and engine.
+//! Decides an agent's next step for a member's data (its copy) and engine.
 //!
 //! Invariants
-//! - An engine is started as leader only at the topology's epoch, by a node that holds its lease, on a copy that
-//!   led at this epoch before or is new.
-//! - A copy that led at an older epoch, or followed an earlier primary, is rewound or recopied (realigned) before it follows.
-//!   That writes into the copy, so it is for standbys, whose primary has everything. A read replica may be the last copy that
-//!   there is: it follows from where it is, and is replaced when it cannot.
+//! - An engine starts as primary only at the topology's epoch, on a node that holds its lease. Its copy is new, or was primary at
+//!   this epoch before.
+//! - A copy that was primary at an older epoch, or followed an earlier primary, is rewound or recopied (realigned) before it
+//!   follows. That overwrites data, so it is done only for standbys, whose primary has everything. A read replica may be the last
+//!   copy left: it follows from its position, and is replaced if it cannot.
 //! - A follower's copy is removed only with its instance, or once a complete replacement exists.
 
 use std::net::SocketAddr;
@@ -32,20 +32,20 @@ pub struct Lineage {
 pub struct UpstreamFacts {
     /// Where its engine listens.
     pub address: SocketAddr,
-    /// The instance and epoch of which it is the primary.
+    /// The instance whose primary this upstream is, and its epoch.
     pub lineage: Lineage,
 }
 
-/// The state of the copy on disk.
+/// The state of a member's data on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CopyFacts {
     /// No data, or the remains of an interrupted copy.
     None,
-    /// A whole copy of another incarnation than the topology asks for.
+    /// The data is complete, but belongs to another incarnation of the member than the topology has.
     Outdated,
-    /// A complete copy that last ran as primary of this instance and epoch.
+    /// The data is complete, and last ran as the primary of this instance at this epoch.
     Led(Lineage),
-    /// A complete copy that last replicated from this instance and epoch.
+    /// The data is complete, and last replicated from this instance's primary at this epoch.
     Followed(Lineage),
 }
 
@@ -63,21 +63,21 @@ pub enum EngineFacts {
 /// The inputs for deciding a member's next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberFacts {
-    /// Whether engines should run.
+    /// Whether the instance's engines should be running, stopped or deleted.
     pub desired: Desired,
-    /// Whether this member should lead: it is the primary of an instance that is no replica.
+    /// Whether this member should accept writes: it is the primary of an instance that is not a read replica.
     pub leads: bool,
-    /// The instance's own lineage: its resource id at its present epoch.
+    /// The instance's own resource id and current epoch, which identify the log that its primary writes.
     pub own: Lineage,
-    /// Whether it follows another instance's primary, to serve reads.
+    /// Whether this member is a read replica of another instance.
     pub is_replica: bool,
-    /// Whether the instance ever served: a primary without a copy has lost it then.
+    /// Whether the instance has ever served. If so, a primary without data on disk has lost its data.
     pub ever_served: bool,
     /// Whether the agent has promised not to start the engine as leader at this epoch.
     pub primary_down: bool,
     /// Whether the instance has a standby that could be promoted in place of this member.
     pub in_sync: bool,
-    /// Whether the catalog says that this member's copy is lost.
+    /// Whether the catalog says that this member's data is lost.
     pub failed: bool,
     /// Whether the catalog says that this member's copy may lack commits that it had acknowledged.
     pub behind: bool,
@@ -85,11 +85,11 @@ pub struct MemberFacts {
     pub resumes: bool,
     /// The primary that a follower should replicate from; none while that primary does not serve.
     pub upstream: Option<UpstreamFacts>,
-    /// The state of the copy on disk.
+    /// The state of the member's data on disk.
     pub copy: CopyFacts,
     /// The state of the engine.
     pub engine: EngineFacts,
-    /// Whether the engine ended by itself since it was last started.
+    /// Whether the engine exited unexpectedly since it was last started.
     pub crashed: bool,
     /// Whether the data is being brought to another major version, and no server is to start on it.
     pub upgrades: bool,
@@ -97,18 +97,18 @@ pub struct MemberFacts {
     pub lease_held: bool,
 }
 
-/// The agent's next step.
+/// The agent's next reconcile step for a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberStep {
     /// Stop the engine.
     Stop,
-    /// Stop the engine and remove the copy.
+    /// Stop the engine and remove the member's data.
     Remove,
     /// Make an empty database.
     Initialize,
     /// Copy the upstream's data. Any existing copy stays until the new one is complete.
     Copy(UpstreamFacts),
-    /// Follow an upstream of another instance or epoch from the copy's current position, without a rewind.
+    /// Switch to an upstream of another instance or epoch, and replicate from the data's current position, without a rewind.
     Turn(UpstreamFacts),
     /// Stop the engine, and rewind or recopy its data so that it can follow this upstream.
     Realign(UpstreamFacts),
@@ -126,8 +126,8 @@ pub enum MemberStep {
     Supervise,
     /// Nothing can be done until something changes; the sentence says what.
     Wait(&'static str),
-    /// The copy is gone; the sentence says why. A standby in sync takes over: as after `ReportDown`, this engine is not
-    /// started at this epoch.
+    /// The member's data is lost; the text says why. The engine is not started again at this epoch, so an in-sync standby takes
+    /// over.
     Lost(&'static str),
     /// Record in the data folder that this member is the primary at the current epoch.
     Resume,
@@ -168,8 +168,8 @@ fn decide_leader(facts: &MemberFacts) -> MemberStep {
         (CopyFacts::Led(lineage), EngineFacts::Leads) if *lineage == facts.own => {
             MemberStep::Supervise
         }
-        // The engine is still primary of an older epoch, although the catalog has failed over and back. Stop it: only followers
-        // are realigned.
+        // The engine is still primary of an older epoch, although the catalog has failed over and back. Stop it: only followers are
+        // rewound or recopied.
         (_, EngineFacts::Leads) => MemberStep::Stop,
         (CopyFacts::Led(lineage), _)
             if facts.primary_down && facts.failed && *lineage == facts.own =>
@@ -199,7 +199,7 @@ fn decide_leader(facts: &MemberFacts) -> MemberStep {
 }
 
 fn decide_follower(facts: &MemberFacts) -> MemberStep {
-    // A primary that was replaced meanwhile gives its upgrade up.
+    // Only a replica continues a major upgrade here. A primary that was replaced meanwhile abandons its upgrade.
     if facts.is_replica && facts.upgrades && facts.engine == EngineFacts::Down {
         return MemberStep::Upgrade;
     }
@@ -221,7 +221,7 @@ fn decide_follower(facts: &MemberFacts) -> MemberStep {
             EngineFacts::Leads => MemberStep::Stop,
         },
         (_, EngineFacts::Leads) => MemberStep::Stop,
-        // The copy's incarnation is over: nothing may rely on its data.
+        // The data is missing, or belongs to an earlier incarnation of the member, so the engine must not keep running on it.
         (CopyFacts::None | CopyFacts::Outdated, EngineFacts::Follows) => MemberStep::Stop,
         (CopyFacts::None | CopyFacts::Outdated, EngineFacts::Down) => {
             MemberStep::Copy(upstream.clone())

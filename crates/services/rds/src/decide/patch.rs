@@ -5,8 +5,8 @@ use quorate_base::{UnixMillis, is_within_window};
 use crate::model::{Desired, Host, Instance, Status};
 use crate::offerings::{Program, program_version, series_of, version_key, with_program_version};
 
-/// The newest version that all hosts of the instance's members have and that can take its data over; none when it runs with
-/// that one, or a later one.
+/// The newest minor version that the hosts of all of the instance's members have. None if the instance already runs that version or
+/// a later one.
 #[must_use]
 pub fn newer_version(instance: &Instance, hosts: &[&Host]) -> Option<String> {
     let recorded = &instance.settings.engine_version;

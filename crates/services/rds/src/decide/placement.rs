@@ -7,11 +7,11 @@ use quorate_base::{NodeId, ZoneName};
 pub struct NodeFacts {
     /// The node.
     pub node: NodeId,
-    /// Whether it renews its session, and is to stay.
+    /// Whether the node renews its session, and is not being decommissioned.
     pub alive: bool,
     /// Whether it has the engine version that is needed.
     pub has_engine: bool,
-    /// How many members it holds.
+    /// How many members the node already holds.
     pub members: usize,
 }
 

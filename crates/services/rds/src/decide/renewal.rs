@@ -36,7 +36,7 @@ pub enum RenewalStep {
     Keep,
     /// Restart the standby with the new class or version.
     Restart,
-    /// Say that the standby can take over.
+    /// Record that the restarted standby is ready for the switchover.
     HandOver,
 }
 

@@ -10,17 +10,17 @@ use crate::model::{MemberState, Topology};
 pub struct SecondFacts<'a> {
     /// The cluster's topology.
     pub topology: &'a Topology,
-    /// Whether the node of the standby that commits wait for renews its session.
+    /// Whether the synchronous standby's node is alive (renews its session).
     pub first_alive: bool,
-    /// Whether the second standby's node renews its session.
+    /// Whether the asynchronous second standby's node is alive (renews its session).
     pub second_alive: bool,
     /// Whether a user has ordered a failover to the second standby.
     pub is_next: bool,
-    /// Whether the second standby's node is to leave the region, or has been away for long.
+    /// Whether the asynchronous second standby's node is being decommissioned, or has been unreachable for long.
     pub second_moves: bool,
 }
 
-/// The next step for the second standby.
+/// The controller's next step for a Multi-AZ DB cluster's asynchronous second standby.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SecondStep {
     /// Leave the standbys as they are.
@@ -44,7 +44,7 @@ pub fn decide_second(facts: &SecondFacts<'_>) -> SecondStep {
     let Some(second) = &topology.second else {
         return match first {
             Some(_) => SecondStep::Place,
-            // The first standby has not been placed yet.
+            // The synchronous standby has not been placed on a node yet.
             None => SecondStep::Keep,
         };
     };

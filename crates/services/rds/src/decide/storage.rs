@@ -48,8 +48,8 @@ impl Allocation {
         self.bytes().saturating_sub(data_bytes)
     }
 
-    /// Whether clients should read only. That begins, as on AWS, with 200 MiB free, 1 % from 20,000 MiB on, and 1 GiB from 100 GiB
-    /// on; it ends with twice as much, so that what is freed is of some use.
+    /// Whether the storage is so full that clients should be read-only. As on AWS, that begins at 200 MiB free, at 1 % from 20,000
+    /// MiB allocated, and at 1 GiB from 100 GiB. It ends with twice as much free, so that the freed space is useful.
     #[must_use]
     pub fn is_used_up(self, data_bytes: u64, reads_only: bool) -> bool {
         let least = 200 * (self.gib_bytes / 1_024);
@@ -63,12 +63,12 @@ impl Allocation {
         self.free_bytes(data_bytes) * 100 <= self.bytes() * percent
     }
 
-    /// Its size after it has grown by `gib`, or by the least that storage grows by.
+    /// The allocated size after growing by `gib`, or by the minimum increase if that is more.
     fn grown_by(self, gib: u32) -> u32 {
         self.gib.saturating_add(gib.max(growth_min(self.gib)))
     }
 
-    /// The size with which data of so many bytes leaves more than a tenth free.
+    /// The allocated size in GiB that leaves more than a tenth free with `data_bytes` of data.
     fn fitting(self, data_bytes: u64) -> u32 {
         let needed = data_bytes * 100 / (100 - AMPLE_PERCENT) / self.gib_bytes + 1;
         u32::try_from(needed).unwrap_or(u32::MAX)
@@ -103,10 +103,11 @@ impl Default for GrowthRules {
 /// The next change to an instance's storage.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StorageStep {
-    /// Start enforcing the allocated storage, at this size. It exceeds the requested size if the instance already holds that
-    /// much.
+    /// Start enforcing the allocated storage, at this size in GiB. The size is above the requested one if the instance already
+    /// holds more.
     Limit(u32),
-    /// Start counting logs against the storage, at this size: a larger one if they would otherwise stop the instance's writes.
+    /// Start counting logs against the allocated storage, at this size in GiB. The size is raised if the logs would otherwise stop
+    /// the instance's writes.
     CountLogs(u32),
     /// Free storage has become low.
     Low,
@@ -168,8 +169,8 @@ pub fn decide_storage(
     }
 }
 
-/// Decides how far low storage autoscales. As at AWS, it does not grow if the minimum step would reach the maximum threshold, and
-/// grows to the threshold if the following step would.
+/// Decides the new size when low storage autoscales. As at AWS, it does not grow if the minimum step would reach the maximum
+/// threshold. It grows to the threshold if the following step would reach it.
 fn decide_growth(
     allocation: Allocation,
     most: u32,

@@ -1,9 +1,9 @@
 //! Decides the next step of a follower that has no replication stream.
 //!
 //! Invariants
-//! - Silence is no proof: a source that does not answer may be gone for good, and this copy the last one. So the copy stays,
-//!   and its engine goes on, until a fresh one is whole. Only a source that serves can be copied.
-//! - A copy that streams is not replaced.
+//! - A silent source may be lost for good, leaving this follower as the last copy. So its data stays, and its engine keeps running,
+//!   until a fresh copy is complete. Only a source that serves can be copied.
+//! - The data of a follower that streams is not replaced.
 
 use std::time::{Duration, Instant};
 
@@ -47,11 +47,11 @@ impl StreamWatch {
 /// The state of a fresh copy of the upstream's data, made to replace a follower's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FreshCopy {
-    /// There is no fresh copy, or only one from an older source or epoch.
+    /// There is no fresh base backup for the follower, or only one from an older source or epoch.
     None,
-    /// The fresh copy is being made.
+    /// The base backup that will replace the follower's data is being made.
     Growing,
-    /// The fresh copy is complete.
+    /// The base backup that will replace the follower's data is complete.
     Whole,
 }
 
@@ -62,9 +62,9 @@ pub struct StreamFacts {
     pub streams: bool,
     /// Whether the catalog names a primary to follow.
     pub has_upstream: bool,
-    /// How long it has been without a stream.
+    /// How long the follower has been without a replication stream.
     pub silent_for: Duration,
-    /// How far a fresh copy is.
+    /// The progress of the base backup that would replace the follower's data.
     pub fresh: FreshCopy,
 }
 
@@ -73,11 +73,11 @@ pub struct StreamFacts {
 pub enum StreamStep {
     /// No action is needed.
     Keep,
-    /// Begin a fresh copy beside the present one.
+    /// Start a fresh base backup beside the follower's existing data.
     Copy,
-    /// Remove the fresh copy, because the present one works.
+    /// Remove the fresh base backup, because the follower streams again with its existing data.
     Discard,
-    /// Replace the present copy by the fresh one.
+    /// Replace the follower's existing data with the fresh base backup.
     Take,
 }
 

@@ -8,7 +8,7 @@
 
 /// The lag below which commits would wait only briefly for a follower.
 pub const CAUGHT_UP_BYTES: u64 = 16 << 20;
-/// The caught-up threshold where lag is known only as a time.
+/// The lag below which a follower counts as caught up, for engines that report lag only as a time.
 pub const CAUGHT_UP_MS: u64 = 2_000;
 
 /// The primary's agent's observations of synchronous replication.
@@ -24,11 +24,11 @@ pub struct SyncFacts {
     pub wanted: bool,
     /// Whether the standby streams and has caught up so far that commits would wait only briefly for it.
     pub caught_up: bool,
-    /// Whether the standby has not answered for the detection time.
+    /// Whether the standby has been unresponsive for longer than the failure detection timeout.
     pub lost: bool,
 }
 
-/// The agent's next step.
+/// The primary's agent's next step in synchronous replication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SyncStep {
     /// Leave synchronous replication as it is.

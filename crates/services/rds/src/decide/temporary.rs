@@ -1,4 +1,4 @@
-//! When a server's temporary files take too much.
+//! Decides when a server's temporary files exceed their quota.
 
 use quorate_engines::TemporaryFiles;
 
@@ -9,7 +9,7 @@ use crate::decide::storage::Allocation;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct TemporarySpace {
     free_bytes: u64,
-    /// Sessions always get this much, so that a full instance can still be read.
+    /// The minimum space for temporary files, so that a full instance can still run queries.
     least_bytes: u64,
 }
 
@@ -34,7 +34,7 @@ impl TemporarySpace {
         }
     }
 
-    /// The most that sessions' files may take.
+    /// The most bytes that the temporary files of all sessions may take.
     #[must_use]
     pub fn session_bytes_max(self, files: TemporaryFiles) -> u64 {
         self.free_bytes

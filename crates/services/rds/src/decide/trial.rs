@@ -9,7 +9,8 @@ use crate::model::{ChecksumOrder, ChecksumOutcome, Restore};
 
 /// The time limit for computing checksums on the primary: its snapshot keeps old rows from being removed.
 const READ_MAX_MS: u64 = 120_000;
-/// How long a trial restore waits for checksums and for their log. A node of an earlier version takes none.
+/// How long a trial restore waits for the primary's checksums, and for the log up to them. A node of an earlier release computes
+/// none.
 const WAIT_MAX_MS: u64 = 600_000;
 
 /// The next step towards a trial restore that is due.
@@ -17,12 +18,12 @@ const WAIT_MAX_MS: u64 = 600_000;
 pub enum TrialStep {
     /// Request new checksums from the primary, replacing any earlier request.
     Order(ChecksumOrder),
-    /// The trial begins with this restore.
+    /// Start the trial restore, from this snapshot and log.
     Begin(Restore),
 }
 
-/// Decides the next step to a trial that is due every `every_ms`. `choose` gives the restore to a point in time, or to the latest
-/// one.
+/// Decides the next step towards a trial restore, which is due every `every_ms`. `choose` plans a restore to a point in time, or to
+/// the latest one.
 #[must_use]
 pub fn decide_trial(
     order: Option<&ChecksumOrder>,

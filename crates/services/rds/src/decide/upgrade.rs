@@ -1,8 +1,7 @@
-//! The steps of an upgrade to another major version before the data is converted, and those of its read replicas.
+//! Decides the steps of a major version upgrade before the data is converted, and those of the instance's read replicas.
 //!
-//! PostgreSQL's replicas cannot read the log of another major version: they are upgraded with their source, by a copy of what
-//! that has then. Replicas of MySQL and MariaDB follow a source of their own or of an earlier version, so they are upgraded
-//! first.
+//! PostgreSQL replicas cannot read another major version's log. They are upgraded with their source, by recopying its upgraded
+//! data. MySQL and MariaDB replicas can follow a source of the same or an earlier version, so they are upgraded first.
 
 use quorate_control::Stored;
 
@@ -56,7 +55,8 @@ pub fn can_follow(replica: &Instance, source: &Instance) -> bool {
         || major_of(&replica.settings.engine_version) == major_of(&source.settings.engine_version)
 }
 
-/// Decides whether a replica's upgrade begins, or ends before its time, with that of its source.
+/// Decides whether a PostgreSQL replica joins its source's major upgrade, or drops its own upgrade because it can still follow the
+/// source.
 #[must_use]
 pub fn decide_replica(replica: &Instance, source: &Instance) -> Option<ReplicaStep> {
     if !replica.program().traits().replicates_pages {
@@ -99,7 +99,7 @@ pub fn default_group(engine: &str, version: &str) -> String {
     format!("default.{}", family_of(engine, version))
 }
 
-/// Those of an instance's own replicas that could not follow it any more if it had the version `to`.
+/// The instance's direct read replicas that could no longer replicate from it after an upgrade to `to`.
 pub fn replicas_behind<'i>(
     replicas: impl Iterator<Item = &'i Stored<Instance>>,
     to: &str,

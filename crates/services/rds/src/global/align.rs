@@ -1,4 +1,4 @@
-//! Gives this region's cluster the role that its global cluster's record says.
+//! Makes this region's cluster the primary or a secondary, as its global cluster's record says.
 
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{CatalogError, Stored, Txn, View};
@@ -127,7 +127,8 @@ pub(super) fn align(
             },
         );
     }
-    // Remove stale followers here: a region that is lost, or now follows another, does not deregister itself.
+    // Remove the records of regions that no longer replicate from this cluster. A region that is lost, or has another source, does
+    // not deregister itself.
     for stale in view.select(|it: &Follower| {
         it.source == *id && (global.home != *here || !global.members.contains_key(&it.region))
     })? {
@@ -145,7 +146,7 @@ pub(super) fn align(
     })
 }
 
-/// Replaces this region's copy of the record. Its cluster changes in the same transaction.
+/// Replaces this region's copy of a global cluster's record. The local member cluster is updated in the same transaction.
 pub(crate) fn write(
     view: &View,
     owner: &ResourceOwner,

@@ -1,4 +1,4 @@
-//! The steps of a global cluster that need neither a server nor another region.
+//! The controller's steps for a global cluster, which need neither a database server nor another region.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::{GlobalCluster, Transition, begin_rebuild, member_of, write};
 use crate::clusters::model::{Cluster, ClusterStatus};
 use crate::events::ResourceOwner;
 
-/// The pause between two attempts to give a secondary its first copy.
+/// The pause between two attempts to seed a global cluster's secondary with a snapshot of the primary.
 const RETRY_MS: u64 = 60_000;
 
 /// Decides about this region's members of global clusters.
@@ -52,7 +52,7 @@ impl Controller for GlobalController {
 }
 
 impl GlobalController {
-    /// A controller for this region.
+    /// Creates this region's controller of global clusters.
     pub fn new(owner: ResourceOwner) -> GlobalController {
         GlobalController {
             owner,

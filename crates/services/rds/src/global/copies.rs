@@ -67,7 +67,7 @@ impl Copies {
             })
     }
 
-    /// Writes `next` if the present record passes the check. Returns the resulting record.
+    /// Writes `next` as the global cluster's record, if `may_replace` accepts the stored one. Returns the resulting record.
     async fn store(
         &self,
         id: &str,
@@ -172,7 +172,7 @@ impl Copies {
             .collect())
     }
 
-    /// Exchanges one record with every region that answers in time. Gossip reaches the others later.
+    /// Syncs one global cluster's record with every region that answers in time. Gossip reaches the other regions later.
     pub async fn spread(&self, id: &str) -> Result<(), CatalogError> {
         let own = &Records::from_iter(self.catalog.read(id).await?.map(|it| (it.id, it.record)));
         let exchange = |region| async move {

@@ -55,7 +55,7 @@ pub(crate) fn begin_rebuild(
     records::change_in(txn, stored, &next).put(&id, &event)
 }
 
-/// The cluster on its new volume, which waits for its first snapshot. None unless a rebuild is under way.
+/// The cluster's record with a new, empty volume that awaits its initial snapshot. None unless the secondary is being rebuilt.
 pub(crate) fn rebuilt(old: &Cluster, now: UnixMillis) -> Option<Cluster> {
     let mut own = old.global.clone()?;
     let rebuild = own.rebuild.take()?;
@@ -105,7 +105,8 @@ pub(crate) fn rebuilt(old: &Cluster, now: UnixMillis) -> Option<Cluster> {
     Some(cluster)
 }
 
-/// The transaction that drops the old volume, or gives the rebuild up so that another one begins. None while it has to wait.
+/// The transaction that replaces a rebuilt secondary's old volume, or abandons the rebuild so that another begins. None while the
+/// rebuild must wait.
 pub(crate) fn replace_volume(
     view: &View,
     old: &Stored<Cluster>,

@@ -23,31 +23,32 @@ pub struct GlobalCluster {
     pub deletion_protection: bool,
     pub lifecycle_support: String,
     pub tags: Vec<Tag>,
-    /// The region that owns this record. Its member is the primary.
+    /// The region of the primary cluster, which owns this record.
     pub home: RegionName,
     pub history: Lineage,
-    /// Counts the changes of `home`, so that a former home that is restored from a backup cannot overrule a later one.
+    /// Counts the changes of the primary's region (`home`). So a former primary region that is restored from a backup cannot
+    /// overrule a later one.
     pub term: u64,
-    /// Counts all changes.
+    /// Counts all changes of this global cluster's record.
     pub version: u64,
     pub members: BTreeMap<RegionName, GlobalMember>,
     pub transition: Option<Transition>,
     /// The position in the former primary's log at which the last failover diverged from it.
     pub fork: Option<Position>,
-    /// The last event for all members, with the version that it was added to.
+    /// The last event message for all member clusters, with the version of this record that added it.
     pub news: Option<(u64, String)>,
     /// Whether this is a tombstone. Without one, a region that was down would resurrect the record.
     pub is_deleted: bool,
 }
 
-/// A cluster, as its own region reports it.
+/// A member cluster of a global cluster, as its own region reports it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GlobalMember {
     /// `DBClusterIdentifier`.
     pub name: String,
-    /// When it was added. Its cluster's record is written just after that.
+    /// When the cluster was added to the global cluster. The cluster's own record is written just afterwards.
     pub joined_at: UnixMillis,
-    /// Its cluster endpoint, as other regions' gateways reach it.
+    /// The addresses at which other regions' gateways reach this member's cluster endpoint.
     pub gateways: Vec<SocketAddr>,
     /// Whether this secondary receives the primary's log.
     pub is_connected: bool,
@@ -57,12 +58,12 @@ pub struct GlobalMember {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the variants explain their fields")]
 pub enum Transition {
-    /// The primary takes writes until `to` is close behind it.
+    /// The primary keeps taking writes until the target region `to` has nearly caught up.
     CatchingUp {
         to: RegionName,
         deadline: UnixMillis,
     },
-    /// The primary's writer of this epoch stops taking writes, and `to` applies the rest.
+    /// The primary's writer of this epoch stops taking writes, and the target region `to` applies the remaining log.
     Demoting {
         to: RegionName,
         deadline: UnixMillis,
@@ -119,7 +120,7 @@ impl GlobalCluster {
         (&self.history, self.term, self.version)
     }
 
-    /// The next version, which is yet to be edited.
+    /// A copy of the record with its version incremented, ready to be edited.
     pub(crate) fn next(&self) -> GlobalCluster {
         GlobalCluster {
             version: self.version + 1,

@@ -16,7 +16,7 @@ use crate::clusters::records::endpoints;
 
 const DEADLINE: UnixMillis = UnixMillis(1_000);
 
-/// A region whose engine follows its record only in `run_agent`.
+/// A simulated region. Its engine takes on the role in its record only when the test calls `run_agent`.
 struct Site {
     name: RegionName,
     global: GlobalCluster,
@@ -104,7 +104,7 @@ impl Site {
         if let Some(demotion) = &mut own.demotion {
             *demotion = Demotion::At(Position::default());
         }
-        // Simulate a rebuild, which adopts the primary's history.
+        // Simulate a secondary's rebuild, after which its volume shares the primary's history of writes.
         own.history = self.global.history.clone();
         self.cluster = decide_role(&self.global, &self.name, &self.cluster);
     }

@@ -12,7 +12,7 @@ pub enum Access {
     /// No restriction.
     #[default]
     Open,
-    /// Clients read. A session of PostgreSQL can override that, as at AWS.
+    /// Clients are read-only. A PostgreSQL session can override that, as at AWS.
     ReadOnly,
     /// Endpoints have no targets, and the engine lets no client write.
     Closed,

@@ -1,11 +1,11 @@
-//! Whether nodes can use the archive, and which owners of backups know that one cannot.
+//! Records whether nodes can use the archive, and which resources' owners were notified that a node cannot.
 
 use serde::{Deserialize, Serialize};
 
 use quorate_base::NodeId;
 use quorate_control::Record;
 
-/// The result of a node's last check of the archive, as its session carries it.
+/// The result of a node's last check of the archive, which it sends with each session renewal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArchiveReport {
     /// Why the node cannot use the archive; none where it can.
@@ -17,10 +17,11 @@ impl ArchiveReport {
     pub const KEY: &'static str = "archive";
 }
 
-/// An event has told the owner of an instance or cluster that a node cannot take its backups. Id in the catalog: the resource id.
+/// Records that an event warned the owner of an instance or cluster that a node cannot use the archive. Id in the catalog: the
+/// resource id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ArchiveNotice {
-    /// The node that the event named.
+    /// The node that the warning named as unable to use the archive.
     pub(crate) node: NodeId,
 }
 

@@ -32,9 +32,9 @@ pub struct Archiver {
 pub struct InstanceBackup {
     /// The node that archives the log, or did last.
     pub archiver: Option<Archiver>,
-    /// Stretches of the log, oldest first. Between two of them something is missing.
+    /// The gapless stretches of archived log, oldest first. There is a gap between any two.
     pub chains: Vec<LogChain<LogOffset>>,
-    /// The engine's log position at which the last chain ends.
+    /// The WAL or binlog position at which the newest stretch of archived log ends.
     pub end: Option<LogPlace>,
     /// Archive folders that are no longer needed, and await deletion.
     pub going: BTreeSet<String>,
@@ -50,7 +50,7 @@ pub struct InstanceBackup {
     /// The checksums for the trial restore that is due or under way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checksums: Option<ChecksumOrder>,
-    /// Where the next checksum run continues, if the data is too large for one run.
+    /// The point in the data at which the next trial restore's checksums continue, if the data is too large to checksum at once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rotation: Option<Rotation>,
     /// The last time that the log was found not to reproduce the primary's data.
@@ -61,22 +61,22 @@ pub struct InstanceBackup {
 /// A finding that the log does not reproduce the primary's data, made by a trial restore or by a standby that stopped at it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SuspectLog {
-    /// When that was found. Later restores need a snapshot from after this.
+    /// When the log was found to be faulty. Later restores need a snapshot from after this.
     pub since: UnixMillis,
-    /// The name of the standby's copy, which applied the same log and is replaced.
+    /// The name of the standby's data copy that applied the faulty log, and must be rebuilt.
     pub standby: Option<String>,
 }
 
 /// An instance whose automated backups are kept once it is deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retained {
-    /// Its identifier.
+    /// The deleted instance's identifier.
     pub instance: String,
     /// When it was made.
     pub created_at: UnixMillis,
     /// Its settings.
     pub settings: Settings,
-    /// Its region, if the backups were replicated from another one.
+    /// The deleted instance's region, if the backups were replicated from another region.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<RegionName>,
 }
@@ -143,7 +143,7 @@ impl InstanceBackup {
         }
     }
 
-    /// The restore that is being tried, if one is.
+    /// The trial restore that is in progress, if any.
     #[must_use]
     pub fn open_trial(&self) -> Option<&Restore> {
         self.trial.as_ref()?.restore.as_ref()
@@ -166,10 +166,10 @@ impl InstanceBackup {
         is_added
     }
 
-    /// The offset at which the next file begins.
+    /// The offset at which the next archived log file begins.
     ///
-    /// A new chain's offset follows from the time, at a MiB a millisecond. So it is also above the offsets of a history that this
-    /// region has lost, and that another region's replicated backups still have.
+    /// After a gap, the offset derives from the clock, at a MiB a millisecond. So it is also above any offsets that this region has
+    /// lost, but that another region's replicated backups still have.
     #[must_use]
     pub fn next_offset(&self, now: UnixMillis) -> LogOffset {
         let of_time = LogOffset(now.0 << 20);

@@ -14,7 +14,7 @@ use quorate_control::EndpointAddress;
 /// The id prefix of Multi-AZ DB clusters. It cannot collide with users' names, which are stored in lower case.
 const MARK: &str = "Cluster:";
 
-/// The two standbys of a Multi-AZ DB cluster take readers, and each of its three members is a DB instance with a name.
+/// The extra state of a Multi-AZ DB cluster, whose two standbys serve reads and whose three members are named DB instances.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterForm {
     /// Where the reader endpoint is.
@@ -41,7 +41,7 @@ pub struct ClusterInstance {
 }
 
 impl ClusterForm {
-    /// The DB instance that a node's member is.
+    /// The Multi-AZ DB cluster's DB instance that runs on this node.
     #[must_use]
     pub fn instance_on(&self, node: &NodeId) -> Option<&ClusterInstance> {
         self.instances.get(&node.zone())
@@ -62,8 +62,8 @@ pub fn id_of_cluster(name: &str) -> String {
     format!("{MARK}{name}")
 }
 
-/// The identifier of a Multi-AZ DB cluster, or of a snapshot of one, by its id in the tables of instances; none for what is an
-/// instance's.
+/// The identifier of a Multi-AZ DB cluster or its snapshot, given its id in the instance or snapshot table. None if the id is a
+/// plain instance's.
 #[must_use]
 pub fn cluster_named(id: &str) -> Option<&str> {
     id.strip_prefix(MARK)

@@ -1,4 +1,4 @@
-//! An instance or a cluster that another region follows, as each of the two regions records it.
+//! The records of cross-region replication of an instance or cluster, in the source's region and in the destination's.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,12 +7,12 @@ use quorate_control::Record;
 
 use crate::model::Instance;
 
-/// Why a region follows an instance of another one.
+/// Why a region replicates from an instance in another region.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {
     /// For a read replica.
     Replica,
-    /// To keep its automated backups, for so many days.
+    /// To replicate the instance's automated backups, and retain them for this many days.
     Backups(u32),
 }
 
@@ -29,18 +29,19 @@ pub enum Contact {
     Ended,
 }
 
-/// An instance of another region that this one follows. Id in the catalog: the replica's resource id, or for backups the source's.
+/// An instance in another region that this region replicates from. Id in the catalog: the replica's resource id, or for replicated
+/// backups the source's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Following {
     /// The source's region.
     pub region: RegionName,
-    /// The source's identifier there.
+    /// The source's identifier in its own region.
     pub name: String,
     /// The source's record, as of the last poll of its region.
     pub source: Instance,
-    /// Why it is followed.
+    /// Whether the source is replicated for a read replica or for its backups.
     pub purpose: Purpose,
-    /// Whether the source can be followed.
+    /// The outcome of the last polls of the source's region.
     pub contact: Contact,
 }
 
@@ -63,7 +64,7 @@ impl Record for Following {
     const VERSION: u32 = 1;
 }
 
-/// Another region's [`Following`] or `ClusterFollowing` of a source in this one. Id in the catalog: [`Follower::id`].
+/// Records that another region replicates from an instance or cluster in this region. Id in the catalog: [`Follower::id`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Follower {
     /// The follower's region.
@@ -79,7 +80,7 @@ pub struct Follower {
 }
 
 impl Follower {
-    /// The id of the record for a region's [`Following`].
+    /// The catalog id of this record, from the replicating region and the id of that region's own [`Following`] record.
     #[must_use]
     pub fn id(region: &RegionName, following: &str) -> String {
         format!("{region}:{following}")

@@ -1,4 +1,4 @@
-//! The offer of each node: engines found on the host, and the parameters that those engines know.
+//! The engines installed on each node's host, and the parameters that those engines support.
 
 use std::collections::BTreeMap;
 
@@ -14,19 +14,19 @@ use crate::offerings::{ParameterSpec, Program, version_for};
 pub struct Host {
     /// Engines found on the host, newest version first.
     pub engines: Vec<EngineVersion>,
-    /// Why no Aurora volume can be mounted there, with the remedy; none where it can.
+    /// Why this host cannot mount Aurora volumes, with the remedy; none if it can.
     #[serde(default)]
     pub volumes_refused: Option<String>,
-    /// The libraries that groups may have servers load and that are not installed there, by PostgreSQL's version.
+    /// The preload libraries that parameter groups may name but this host lacks, by PostgreSQL version.
     #[serde(default)]
     pub missing_libraries: BTreeMap<String, Vec<String>>,
-    /// The versions of engine programs whose users cannot log in with IAM tokens there, with the reason.
+    /// The installed engine versions that cannot verify IAM tokens on this host, with the reason.
     #[serde(default)]
     pub without_tokens: BTreeMap<String, String>,
     /// Whether the node reads snapshots stored in shared data files (packs), and knows which packs must stay when one is removed.
     #[serde(default)]
     pub reads_packs: bool,
-    /// Whether the node reads snapshots that are still to be prepared, and has the tool for that beside each MariaDB.
+    /// Whether the node can restore snapshots that still need the backup tool's prepare phase, and has that tool for each MariaDB.
     #[serde(default)]
     pub prepares_snapshots: bool,
     /// The engine versions on this host that lack the tables that Aurora's drivers query, with the reason.
@@ -63,18 +63,18 @@ pub struct EngineInquiry {
     pub of: EngineVersion,
     /// When a node claimed the request.
     pub taken_at: Option<UnixMillis>,
-    /// Why that node could not answer.
+    /// Why the node that claimed the request could not describe the engine's parameters.
     pub failure: Option<String>,
 }
 
 impl EngineVersion {
-    /// The id of the parameters that a server of this version has described.
+    /// The catalog id of this engine version's parameter list, as described by a running server.
     #[must_use]
     pub fn described_id(&self) -> String {
         format!("{}-described", self.listed_id())
     }
 
-    /// The id of the parameters that nodes without [`Host::describes_engines`] list for it.
+    /// The catalog id of this engine version's parameter list, as published by older nodes that lack [`Host::describes_engines`].
     #[must_use]
     pub fn listed_id(&self) -> String {
         format!("{}-{}", self.engine, self.version)

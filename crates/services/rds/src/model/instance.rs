@@ -31,7 +31,7 @@ pub struct Instance {
     pub pending: PendingChanges,
     /// The operation that the user last ordered, until it is carried out.
     pub order: Option<Order>,
-    /// Whether engines should run, be stopped, or be gone.
+    /// Whether the instance's engines should be running, stopped or deleted.
     pub desired: Desired,
     /// `DBInstanceStatus`.
     pub status: Status,
@@ -44,7 +44,7 @@ pub struct Instance {
     pub is_replication_paused: bool,
     /// Members, primary, epoch.
     pub topology: Topology,
-    /// Where clients reach it. It changes only with its port, or when a name changes hands.
+    /// The instance's endpoint address. It changes only with the port, or when another instance takes over this instance's name.
     #[serde(rename = "endpoint_port")]
     pub endpoint: EndpointAddress,
     /// Tags.
@@ -54,16 +54,16 @@ pub struct Instance {
     pub parameters_applied: ParametersApplied,
     /// Fingerprint of the master verifier that the engine was last given (`PasswordVerifier::fingerprint`).
     pub credentials_applied: Option<String>,
-    /// The backup that it starts from, until it has served.
+    /// The backup that the instance is being restored from; cleared once it has served.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<Restore>,
-    /// The snapshot that is taken before it is deleted, or stopped while its status says so.
+    /// The snapshot to take before the instance is deleted, or before it is stopped if its status is `stopping`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub final_snapshot: Option<String>,
     /// The upgrade to another major version that is under way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<MajorUpgrade>,
-    /// Whether roles and statistics are still to be brought in line with the major version that it was upgraded to.
+    /// Whether SQL roles and planner statistics still need updating after a major version upgrade.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_upgraded: bool,
     /// The observed state of its storage.
@@ -72,13 +72,13 @@ pub struct Instance {
     /// The additional parts of a Multi-AZ DB cluster, where it is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<ClusterForm>,
-    /// Its name before it was last renamed, until another instance takes that over.
+    /// The instance's name before its last rename, until another instance takes that name over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub former_name: Option<FormerName>,
-    /// Set while its KMS key keeps it stopped.
+    /// Set while the instance is stopped because its KMS key is not enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_lock: Option<KeyLock>,
-    /// The restriction of its clients around a switchover.
+    /// How far clients are restricted during a blue/green deployment or its switchover.
     #[serde(default, skip_serializing_if = "Access::is_open")]
     pub access: Access,
 }
@@ -88,7 +88,7 @@ pub struct Instance {
 pub struct FormerName {
     /// The DB instance identifier.
     pub id: String,
-    /// The address that clients were told for it.
+    /// The endpoint address that clients knew under this former name.
     pub at: EndpointAddress,
 }
 
@@ -111,7 +111,7 @@ pub struct ParametersApplied {
 /// wait for the maintenance window: they are carried out at once, whatever `apply_now` says.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingChanges {
-    /// Whether the controller carries them out at once rather than in the maintenance window.
+    /// Whether the controller applies the pending changes at once rather than in the maintenance window.
     pub apply_now: bool,
     /// `DBInstanceClass`.
     pub class: Option<String>,
@@ -175,9 +175,9 @@ pub enum Order {
     RebootWithFailover,
     /// `PromoteReadReplica`: becomes an independent, writable instance.
     Promote,
-    /// Another class or minor version: the standby restarts with it, while the primary goes on alone.
+    /// Restart the standby with a new class or minor version, while the primary runs without it.
     RenewStandby,
-    /// The standby has restarted: it takes over once it is in sync again.
+    /// The standby has restarted with a new class or version, and takes over once it is in sync again.
     HandOver,
 }
 

@@ -2,10 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Set while the resource's KMS key is not enabled. Its stored status stays one that older releases read.
+/// Marks an instance or cluster as stopped because its KMS key is not enabled. The stored status keeps a value that older releases
+/// can read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyLock {
-    /// Whether the resource starts when the key is back. One that its user had stopped does not.
+    /// Whether the resource starts again when its KMS key is re-enabled. One that its user had stopped does not.
     pub resumes: bool,
     /// Whether the key is deleted.
     pub is_final: bool,
@@ -27,8 +28,8 @@ impl KeyLock {
         }
     }
 
-    /// Whether deletion protection counts. A resource whose KMS key is unusable takes no modification, so it could never be
-    /// deleted.
+    /// Whether deletion protection applies. It does not while the KMS key is unusable: the resource accepts no modification, so it
+    /// could never be deleted.
     pub(crate) fn keeps_protection(lock: Option<KeyLock>) -> bool {
         lock.is_none_or(|lock| !lock.is_final)
     }

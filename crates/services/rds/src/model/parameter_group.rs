@@ -29,7 +29,7 @@ pub struct ParameterSetting {
     pub value: String,
     /// When it takes effect.
     pub apply_method: ApplyMethod,
-    /// Why engines do not get the value as it is; none if they do.
+    /// Why this parameter value is not passed to engines unchanged; none if it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ignored: Option<Ignored>,
 }
@@ -37,7 +37,7 @@ pub struct ParameterSetting {
 /// A value that was accepted, and is without effect in whole or in part.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ignored {
-    /// The reason, as a clause.
+    /// Why the parameter value has no effect, as a clause for a message.
     pub why: String,
     /// The value that engines get instead.
     pub instead: Option<String>,

@@ -13,9 +13,10 @@ pub struct Recorded {
     pub certificate: Option<String>,
     /// `DatabaseInsightsMode`; none for `standard`.
     pub insights_mode: Option<String>,
-    /// `EnableCloudwatchLogsExports`.
+    /// `EnableCloudwatchLogsExports`: the names of the exported logs.
     pub log_exports: Vec<String>,
-    /// `KmsKeyId`, as an ARN. Unlike the rest it has an effect: see `KeyLock`.
+    /// `KmsKeyId`, as an ARN. Unlike the other stored settings it has an effect: the resource is stopped while the key is disabled
+    /// (`KeyLock`).
     pub key: Option<String>,
     /// `MonitoringInterval`, seconds.
     pub monitoring_interval_s: u32,

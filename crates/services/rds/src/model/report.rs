@@ -17,14 +17,14 @@ pub struct MemberReport {
     pub lag_bytes: Option<u64>,
     /// For a follower: how old the newest replayed commit is while something is not replayed, in milliseconds.
     pub lag_ms: Option<u64>,
-    /// Whether the file system that holds the copy has no space left: for a follower, too little to lead.
+    /// Whether the member's file system is full. For a follower: whether it has too little space to be promoted.
     pub storage_full: bool,
     /// A sentence about the current activity or fault.
     pub detail: Option<String>,
-    /// Its storage usage; unknown to agents of earlier versions.
+    /// The member's storage usage. Agents of earlier releases do not report it.
     #[serde(default)]
     pub data: DataReport,
-    /// For a standby that applies later than it acknowledges: how soon it could serve.
+    /// How soon this standby could take over, if its engine acknowledges log before applying it.
     #[serde(default)]
     pub takeover: Takeover,
 }
@@ -51,7 +51,7 @@ pub struct DataReport {
     pub free_bytes: Option<u64>,
     /// By how many bytes the data grew within the last hour.
     pub grown_bytes: u64,
-    /// Whether clients read only, as the storage is used up.
+    /// Whether clients are read-only, because the storage is full.
     pub reads_only: bool,
 }
 
@@ -72,7 +72,7 @@ pub enum EngineState {
 }
 
 impl MemberReport {
-    /// The key under which a node's observations hold the report of this instance.
+    /// The key of this instance's report among the status reports that a node sends to the catalog's leader.
     #[must_use]
     pub fn key(resource_id: &str) -> String {
         format!("rds/{resource_id}")

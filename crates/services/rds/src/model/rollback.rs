@@ -25,7 +25,7 @@ impl Topology {
             .is_some_and(|node| self.is_behind(node))
     }
 
-    /// Notes that a node has started on another disk than it last ran on: an older one, or the right one again.
+    /// Records that a node has restarted on an older state of its disk, or on the up-to-date disk again.
     pub fn note_rollback(&mut self, node: &NodeId, rollback: Rollback) {
         let Some(member) = self.members.get_mut(node) else {
             return;
@@ -39,7 +39,7 @@ impl Topology {
         }
     }
 
-    /// Marks a copy as possibly lacking acknowledged commits.
+    /// Marks a node's data as possibly lacking acknowledged commits.
     pub fn fall_behind(&mut self, node: &NodeId, evidence: Behind) {
         if self.is_promotable(node) {
             self.in_sync = false;
@@ -57,7 +57,8 @@ impl Topology {
         (self.is_primary_behind() && is_intact).then_some(from)
     }
 
-    /// Has a copy lead as it is, at the next epoch. No other copy can be rewound to it safely, so all are rebuilt.
+    /// Makes this node the primary at the next epoch, with its data as it is. No other member can be rewound to it safely, so all
+    /// are rebuilt.
     pub fn resume_with(&mut self, node: &NodeId, now: UnixMillis) {
         self.primary = Some(node.clone());
         self.second.take_if(|second| second == node);
@@ -74,7 +75,8 @@ impl Topology {
 }
 
 impl Instance {
-    /// Cancels a pending reboot if the primary has lost commits. A reboot accepts that loss, so an earlier order must not count.
+    /// Cancels a pending reboot if the primary has lost commits. A reboot is how users accept that loss, so one requested earlier
+    /// must not count.
     pub(crate) fn drop_reboot_if_behind(&mut self) {
         if self.topology.is_primary_behind() {
             self.order

@@ -6,7 +6,7 @@ use quorate_base::ZoneName;
 
 use crate::model::{PasswordVerifier, Recorded};
 
-/// The settings in force (those that wait stand in `PendingChanges`).
+/// An instance's settings in effect. Pending changes are in `PendingChanges`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
     /// `postgres`.
@@ -63,7 +63,8 @@ pub struct Settings {
     pub publicly_accessible: bool,
     /// `EnableIAMDatabaseAuthentication`: whether members of `rds_iam` log in with IAM tokens.
     pub iam_authentication: bool,
-    /// Whether its engine gets the defaults that earlier versions lacked. Replicas and restores have their source's.
+    /// Whether the engine gets the parameter defaults that earlier Quorate releases lacked. Replicas and restores inherit this from
+    /// their source.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_later_defaults: bool,
     /// `VpcSecurityGroupIds`: recorded as asked.

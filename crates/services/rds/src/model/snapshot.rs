@@ -27,7 +27,7 @@ pub struct Snapshot {
     pub instance_created_at: UnixMillis,
     /// The instance's settings at the time.
     pub settings: Settings,
-    /// The later major version that `ModifyDBSnapshot` gave it. Its data is upgraded with each restore.
+    /// The later major version that `ModifyDBSnapshot` gave this snapshot. Each restore upgrades the data to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgraded_to: Option<String>,
     /// Whether it is an automated snapshot, subject to the instance's retention.
@@ -47,7 +47,7 @@ pub struct Snapshot {
     pub object: Option<SnapshotObject>,
     /// The ARN of the snapshot that it is a copy of.
     pub copied_from: Option<String>,
-    /// The accounts of the attribute `restore`; recorded as asked.
+    /// The accounts that may restore this snapshot (the `restore` attribute). They are only stored.
     pub restorable_by: BTreeSet<String>,
     /// Tags.
     pub tags: Vec<Tag>,
@@ -74,7 +74,8 @@ impl SnapshotObject {
     /// The suffix of a manifest's name. The name tells the format, as an older gateway drops fields when it copies a record.
     pub const MANIFEST_ENDING: &'static str = ".manifest";
 
-    /// Whether it is a manifest that lists data files, called packs (formats 2 and 3), and not the data itself (format 1).
+    /// Whether this archive object is a manifest that lists data files, called packs (formats 2 and 3), and not the data itself
+    /// (format 1).
     #[must_use]
     pub fn is_manifest(&self) -> bool {
         self.name.ends_with(Self::MANIFEST_ENDING)
@@ -88,7 +89,7 @@ pub struct Restore {
     pub snapshot: String,
     /// The snapshot's data.
     pub object: SnapshotObject,
-    /// The log that brings it to a later point in time.
+    /// The archived log that rolls the snapshot forward to a later point in time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log: Option<RestoreLog>,
 }
@@ -116,7 +117,7 @@ impl Snapshot {
         }
     }
 
-    /// Whether a user-visible snapshot is being taken. A copy does not count, as it has its data from the beginning.
+    /// Whether a user-visible snapshot is being taken. A copy of another snapshot does not count, as its data already exists.
     #[must_use]
     pub fn is_taken_for_users(&self) -> bool {
         self.status == SnapshotStatus::Creating
@@ -130,7 +131,7 @@ impl Snapshot {
         snapshot_status::kind(self.automated)
     }
 
-    /// The first word of its event messages.
+    /// The first word of this snapshot's event messages, which says whether it is automated or manual.
     #[must_use]
     pub fn word(&self) -> &'static str {
         snapshot_status::word(self.automated)

@@ -7,8 +7,8 @@ use quorate_base::UnixMillis;
 /// The observed state of an instance's storage limit and autoscaling.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StorageState {
-    /// Whether `AllocatedStorage` is enforced. That begins once it is known to fit the initial data, or what an earlier release
-    /// let grow.
+    /// Whether `AllocatedStorage` is enforced. Enforcement begins once the allocation is known to fit the existing data, which a
+    /// restore or an earlier release may have left larger.
     pub is_limit: bool,
     /// Whether logs count against the storage limit. That begins once the limit is known to fit the logs that an earlier release
     /// let accumulate.

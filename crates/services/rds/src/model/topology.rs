@@ -19,12 +19,13 @@ use quorate_control::DiskStamp;
 pub struct Topology {
     /// Raised by each promotion; 1 at creation.
     pub epoch: Epoch,
-    /// The node that leads at `epoch`: for a read replica, the node that the endpoint and the standby depend on. None until the
-    /// controller has placed the instance.
+    /// The primary's node at `epoch`. For a read replica, it is the node that the endpoint and the standby depend on. None until
+    /// the controller has placed the instance.
     pub primary: Option<NodeId>,
     /// The epoch at which the primary's agent last reported that its engine serves clients.
     pub serving: Option<Epoch>,
-    /// The epoch at which the primary has written the checkpoint that copies and rewinds of others start from.
+    /// The epoch at which the primary became ready for followers, by writing the checkpoint that their base backups and rewinds
+    /// start from.
     pub followable: Option<Epoch>,
     /// Whether the standby has every acknowledged commit and so may be promoted.
     pub in_sync: bool,
@@ -42,13 +43,13 @@ pub struct Topology {
     /// promoted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub second: Option<NodeId>,
-    /// The newest incarnation number that a copy was given; 0 before the first, and in records of earlier versions.
+    /// The highest incarnation number given to any member's data. It is 0 before the first, and in records of earlier releases.
     #[serde(default, skip_serializing_if = "is_none_yet")]
     pub last_incarnation: u32,
-    /// The epoch with which the data became that of another major version. Earlier log cannot be replayed past it.
+    /// The epoch at which the last major version upgrade was committed. Earlier log cannot be replayed past it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgraded: Option<Epoch>,
-    /// Whether the primary may lead with a copy that led at an earlier epoch, because no other copy has served since.
+    /// Whether the primary may start on data that was primary at an earlier epoch, because no other member has served since.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub resumes: bool,
 }
@@ -58,14 +59,14 @@ fn is_none_yet(number: &u32) -> bool {
     *number == 0
 }
 
-/// One node's copy.
+/// One node's copy of a DB instance: its primary, a standby or a replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     /// The copy's lifecycle state.
     pub state: MemberState,
     /// Where its engine listens, chosen by its node.
     pub address: Option<SocketAddr>,
-    /// The copy's incarnation. The node discards a copy of another incarnation, and makes a fresh one.
+    /// The incarnation number of this member's data. The node discards data of another incarnation, and copies it afresh.
     pub incarnation: u32,
     /// When the controller placed it, or its state last changed.
     pub since: UnixMillis,
@@ -78,9 +79,9 @@ pub struct Member {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Behind {
-    /// The node's disk was rolled back to before this stamp.
+    /// The node's disk was rolled back, as by restoring a disk image, to a state before this stamp was written to it.
     Disk(DiskStamp),
-    /// Its log ends before the standby's or the archive's.
+    /// The member's log ends before the standby's or the archive's.
     Log,
 }
 
@@ -88,9 +89,9 @@ pub enum Behind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MemberState {
-    /// Placed; its node has not made a copy yet.
+    /// The member is assigned to a node, which has not created its data yet.
     Placed,
-    /// A copy is being made, or brought in line with a new primary.
+    /// The member's data is being copied, or rewound to follow a new primary.
     Building,
     /// The engine runs in the role that the topology assigns.
     Running,
@@ -112,13 +113,13 @@ pub enum Role {
 /// A failover under way.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failover {
-    /// The node that led before.
+    /// The previous primary's node.
     pub from: NodeId,
     /// The failover's reason, as its event states it.
     pub reason: String,
-    /// When it was decided.
+    /// When the failover was decided.
     pub started_at: UnixMillis,
-    /// Whether it was ordered, so that the node that led before probably still runs.
+    /// Whether the failover was requested, so that the previous primary probably still runs.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_planned: bool,
 }
@@ -135,7 +136,8 @@ impl Topology {
         })
     }
 
-    /// The member that may come to lead: neither the primary, nor a successor that is still being made, nor the second standby.
+    /// The synchronous standby, which may be promoted. Neither a replacement that is still being built nor the asynchronous second
+    /// standby counts.
     #[must_use]
     pub fn standby(&self) -> Option<(&NodeId, &Member)> {
         let apart = [
@@ -174,7 +176,7 @@ impl Topology {
         self.serving == Some(self.epoch)
     }
 
-    /// Whether others may copy from the primary, rewind to it and follow it.
+    /// Whether the primary is ready for standbys and replicas to copy from it, rewind to it and replicate from it.
     #[must_use]
     pub fn is_followable(&self) -> bool {
         self.followable == Some(self.epoch) && !self.is_primary_behind()

@@ -1,6 +1,6 @@
-//! How a topology changes: one method for each change, for the controller, the agents and the simulator alike.
+//! The transitions of an instance's topology, one pure method each, shared by the controller, the agents and the simulator.
 //!
-//! Each is applied to the newest record, and does nothing when that is not what the change was decided on any more. Pure.
+//! Each is applied to the newest record, and does nothing if the state that it was decided on no longer holds.
 
 use std::net::SocketAddr;
 
@@ -21,8 +21,8 @@ impl Topology {
         self.members.insert(node.clone(), member);
     }
 
-    /// An incarnation number that no copy of this instance has had. Earlier versions took the clock's seconds; it goes on above
-    /// them.
+    /// An incarnation number that no member of this instance has had. Earlier releases used the clock's seconds, so new numbers
+    /// stay above those.
     fn next_incarnation(&mut self, now: UnixMillis) -> u32 {
         let known = self.members.values().map(|member| member.incarnation);
         let known = known.max().unwrap_or_default();
@@ -56,8 +56,8 @@ impl Topology {
         }
     }
 
-    /// The primary's copy is replaced by one in another major version: a new incarnation of it, at the next epoch. Its standbys
-    /// cannot replicate across the upgrade, so they are removed.
+    /// Records a major upgrade: the primary's data gets a new incarnation, at the next epoch. Its standbys cannot replicate across
+    /// the upgrade, so they are removed.
     pub fn upgrade(&mut self, now: UnixMillis) {
         let incarnation = self.next_incarnation(now);
         let primary = self.primary.clone();

@@ -10,29 +10,29 @@ use crate::model::{InstanceBackup, Restore};
 /// A trial restore, which is verified and then discarded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trial {
-    /// The node that makes it.
+    /// The node that runs the trial restore.
     pub node: NodeId,
-    /// When it was asked for.
+    /// When the trial restore was requested.
     pub began: UnixMillis,
     /// The backup that is being restored; none once the trial is over.
     pub restore: Option<Restore>,
-    /// Why it failed, once it has.
+    /// Why the trial restore failed, once it has.
     pub failure: Option<String>,
 }
 
 /// A successful trial restore, whose data was intact.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proved {
-    /// When it was over.
+    /// When the trial restore ended.
     pub at: UnixMillis,
-    /// How long it took.
+    /// How long the trial restore took.
     pub took_ms: u64,
 }
 
 /// The request to the primary's agent for the checksums of the next trial restore. It stays until that trial is over.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChecksumOrder {
-    /// When it was made.
+    /// When the checksums were requested.
     pub asked_at: UnixMillis,
     /// The time limit for computing the checksums on the primary.
     pub within_ms: u64,
@@ -52,20 +52,20 @@ pub enum ChecksumOutcome {
 /// Checksums that are in the archive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TakenChecksums {
-    /// The name of their object.
+    /// The name of the archive object that holds the checksums.
     pub object: String,
-    /// The epoch of the primary that took them. Its successor may lack its last transactions.
+    /// The epoch of the primary that computed the checksums. A later primary may lack its last transactions.
     pub epoch: Epoch,
     /// A lower bound on the checksums' point in time.
     pub began: UnixMillis,
     /// An upper bound on the checksums' point in time.
     pub ended: UnixMillis,
-    /// Where the next run of checksums continues, if the data is too large for one run.
+    /// The point in the data at which the next trial restore's checksums continue, if the data is too large to checksum at once.
     pub next: Option<Rotation>,
 }
 
 impl ChecksumOrder {
-    /// Where its checksums lie in the archive.
+    /// The archive folder for the checksums of this request.
     #[must_use]
     pub fn folder(&self, resource_id: &str) -> String {
         let backups = InstanceBackup::folder(resource_id);

@@ -16,14 +16,14 @@ pub struct MajorUpgrade {
     pub stage: UpgradeStage,
 }
 
-/// How far an upgrade is. The earlier version serves in all stages but the last one.
+/// The stage of a major version upgrade. The old version serves in all stages but the last.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum UpgradeStage {
     /// The primary's agent checks whether the data can be upgraded.
     Checking,
     /// The data has passed the compatibility check.
     Checked,
-    /// This snapshot is taken first.
+    /// The pre-upgrade snapshot with this identifier is being taken.
     Saving(String),
     /// The primary's agent upgrades the data.
     Changing,

@@ -5,7 +5,7 @@ use crate::offerings::Program;
 /// `OptionName`.
 pub const AUDIT_OPTION: &str = "MARIADB_AUDIT_PLUGIN";
 
-/// A setting of the option.
+/// A setting of the audit plugin's option.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AuditSetting {
     /// As in `SERVER_AUDIT_EVENTS`; the server's variable has the same name in lower case.

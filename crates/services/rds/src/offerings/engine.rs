@@ -1,8 +1,8 @@
-//! The engines of the API, the programs that they run, and how the two name versions.
+//! The API's engines, the database servers (programs) that run them, and their version strings.
 //!
-//! `mysql` and `aurora-mysql` are MySQL itself where a host has it, and MariaDB stands in elsewhere. Versions say so:
-//! `8.0.mariadb.10.11.19`, `8.0.mysql_aurora.3.mysql.8.4.2`, `8.0.mysql_aurora.3.mariadb.10.11.19`. Which program a record's
-//! version means can be told from the version alone.
+//! `mysql` and `aurora-mysql` run on MySQL where a host has it, and on MariaDB elsewhere. Version strings say so:
+//! `8.0.mariadb.10.11.19`, `8.0.mysql_aurora.3.mysql.8.4.2`, `8.0.mysql_aurora.3.mariadb.10.11.19`. A record's version alone
+//! identifies the server.
 
 use quorate_mysql::Flavour;
 
@@ -18,9 +18,9 @@ const AURORA_BEGINNING: &str = "8.0.mysql_aurora.3";
 /// The version prefix of Aurora MySQL 8.4, which only MySQL of that series runs.
 const AURORA_8_4_BEGINNING: &str = "8.4.mysql_aurora.8.4";
 const AURORA_MARK: &str = ".mysql_aurora.";
-/// The separator between AWS's version prefix and the program's version, where MariaDB stands in for MySQL.
+/// The separator between AWS's version prefix and MariaDB's own version, where MariaDB substitutes for MySQL.
 const MARIADB_MARK: &str = ".mariadb.";
-/// The separator between AWS's version prefix and the program's version, where MySQL itself runs a cluster.
+/// The separator between AWS's version prefix and MySQL's own version, where MySQL itself runs an Aurora cluster.
 const MYSQL_MARK: &str = ".mysql.";
 const MYSQL_MAJOR: &str = "8.0";
 /// The number of components in a version of MySQL or MariaDB. PostgreSQL's versions have two.
@@ -119,7 +119,7 @@ impl ApiEngine {
         matches!(self, ApiEngine::Postgres | ApiEngine::Mysql)
     }
 
-    /// The engine's version for a version of a program that it runs.
+    /// The API's `EngineVersion` for this engine, when it runs on the given database server and server version.
     #[must_use]
     pub fn engine_version(self, program: Program, version: &str) -> String {
         match (self, program) {
@@ -134,7 +134,8 @@ impl ApiEngine {
         }
     }
 
-    /// All its versions for a version of a program, the newest last. MySQL 8.4 serves both major versions of Aurora MySQL.
+    /// All of this engine's API versions that a given server version can run, the newest last. MySQL 8.4 serves both major versions
+    /// of Aurora MySQL.
     pub fn engine_versions(self, program: Program, version: &str) -> impl Iterator<Item = String> {
         let is_8_4 = (self, program) == (ApiEngine::AuroraMysql, Program::Mysql)
             && version.starts_with("8.4.");
@@ -142,7 +143,7 @@ impl ApiEngine {
             .chain(is_8_4.then(|| format!("{AURORA_8_4_BEGINNING}{MYSQL_MARK}{version}")))
     }
 
-    /// The programs that can run this engine, the preferred one first.
+    /// The database servers that can run this API engine, the preferred one first.
     #[must_use]
     pub fn programs(self) -> &'static [Program] {
         match self {
@@ -152,7 +153,7 @@ impl ApiEngine {
         }
     }
 
-    /// The program that runs this major version of the engine.
+    /// The database server that runs this major version of the API engine.
     #[must_use]
     pub fn program_of(self, major: &str) -> Program {
         let has_own = self == ApiEngine::Mysql && major != MYSQL_MAJOR;
@@ -163,7 +164,7 @@ impl ApiEngine {
         }
     }
 
-    /// The engine program that a host needs at least to run it, and gets from Debian's packages.
+    /// The database server from Debian's packages that is enough for a host to run this API engine.
     #[must_use]
     pub fn packaged_program(self) -> Program {
         let programs = self.programs();
@@ -181,7 +182,7 @@ impl From<Flavour> for Program {
 }
 
 impl Program {
-    /// The program that an engine's version means.
+    /// The database server that an API engine version runs on.
     #[must_use]
     pub fn of_version(engine_version: &str) -> Program {
         if engine_version.contains(MYSQL_MARK) || engine_version.starts_with(AURORA_8_4_BEGINNING) {
@@ -212,7 +213,8 @@ fn aurora_beginning(version: &str) -> Option<&'static str> {
         .find(|beginning| version.starts_with(beginning))
 }
 
-/// Aurora's own part of one of AWS's versions, as in `3.08.0`. A version that names its engine program stays whole.
+/// Aurora's own part of an AWS engine version, as in `3.08.0`. A version that names MySQL or MariaDB as its server is returned
+/// unchanged.
 #[must_use]
 pub fn aurora_version(told: &str) -> &str {
     told.split_once(AURORA_MARK)
@@ -226,13 +228,13 @@ pub fn is_stand_in(engine_version: &str) -> bool {
     engine_version.contains(MARIADB_MARK)
 }
 
-/// The version of the program that an engine's version means: `10.11.19`, `15.18`.
+/// The database server's own version within an API engine version, as in `10.11.19` or `15.18`.
 #[must_use]
 pub fn program_version(engine_version: &str) -> &str {
     marked(engine_version).map_or(engine_version, |(_, _, version)| version)
 }
 
-/// Splits a version that names its engine program into the prefix, the separator and the program's version.
+/// Splits an API engine version that names its database server into AWS's prefix, the separator and the server's own version.
 fn marked(engine_version: &str) -> Option<(&str, &'static str, &str)> {
     let mut marks = [MARIADB_MARK, MYSQL_MARK].into_iter();
     marks.find_map(|mark| {
@@ -241,7 +243,7 @@ fn marked(engine_version: &str) -> Option<(&str, &'static str, &str)> {
     })
 }
 
-/// The engine version `recorded`, with its program's version replaced by `version`.
+/// The API engine version `recorded`, with the database server's own version in it replaced by `version`.
 #[must_use]
 pub fn with_program_version(recorded: &str, version: &str) -> String {
     match marked(recorded) {
@@ -269,7 +271,7 @@ pub fn version_asked(engine_version: &str, asked: Option<&str>) -> Option<String
 /// Whether the requested version is older than `told`, the version that the API reports.
 #[must_use]
 pub fn is_downgrade(told: &str, asked: &str) -> bool {
-    // Versions that another engine program stands in for have no order here.
+    // Versions that name a substitute server, such as MariaDB for MySQL, are not ordered here.
     aurora_beginning(told).is_none()
         && Program::of_version(told) != Program::Mariadb
         && asked != major_of(told)

@@ -5,7 +5,7 @@
 pub struct PreloadLibrary {
     /// As in `shared_preload_libraries`.
     pub name: &'static str,
-    /// How its package is called after `postgresql-MAJOR-`; none for what comes with the server.
+    /// The suffix of the library's Debian package after `postgresql-MAJOR-`; none if the library comes with the server.
     package: Option<&'static str>,
 }
 
@@ -21,7 +21,7 @@ pub const PRELOAD_LIBRARIES: [PreloadLibrary; 8] = [
     library("plprofiler", Some("plprofiler")),
 ];
 
-/// The other libraries that AWS lets a group name. They are never loaded.
+/// The other preload libraries that AWS lets a parameter group name. They are never loaded.
 #[rustfmt::skip]
 pub const LIBRARIES_NOT_OFFERED: &[&str] = &[
     "apg_plan_mgmt", "babelfishpg_tds", "orafce", "pg_ad_mapping", "pg_bigm", "pg_similarity", "pg_tle", "pg_transport",

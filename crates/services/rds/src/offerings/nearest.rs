@@ -1,4 +1,4 @@
-//! The version that stands in for one that no host has. Pure.
+//! Chooses the installed engine version that substitutes for a requested one that no host has. Pure.
 
 use crate::offerings::engine::ApiEngine;
 use crate::offerings::versions::version_key;

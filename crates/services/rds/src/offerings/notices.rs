@@ -1,11 +1,11 @@
-//! Notices to the owner of a new database about the engine program that runs it, where that is not the one that the request
-//! suggests.
+//! Notices to the owner of a new database, when it runs on another database server than the request suggests.
 
 use quorate_postgres::MODULE_MAJORS;
 
 use crate::offerings::engine::{Program, is_stand_in, major_of, matches_version, program_version};
 
-/// Whether this is a PostgreSQL that Quorate has no modules for. It runs, but it is the default only where there is no other.
+/// Whether this is a PostgreSQL version for which Quorate has no server extensions. It runs, but is the default only if there is no
+/// other.
 #[must_use]
 pub fn lacks_modules(engine_version: &str) -> bool {
     let major = major_of(engine_version).parse::<u32>();

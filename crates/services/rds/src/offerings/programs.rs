@@ -18,9 +18,9 @@ pub struct Traits {
     license: &'static str,
     port_default: u16,
     page_bytes: u32,
-    /// The parameter for the size of its cache, with the bytes of its unit.
+    /// The parameter that sets the server's buffer cache size, and the bytes per unit of that parameter.
     pub cache_size: (&'static str, u64),
-    /// The parameter that must say at the start how far that cache may grow.
+    /// The parameter that must set the buffer cache's maximum size at startup, if the server has one.
     pub cache_size_max: Option<&'static str>,
     verifier: fn(&str) -> PasswordVerifier,
     /// Names that no user and no database may have. A name may end in `*`.
@@ -29,8 +29,8 @@ pub struct Traits {
     pub user_chars_max: usize,
     /// Whether Debian has a package for each series, so that several can be installed side by side.
     pub has_package_per_series: bool,
-    /// Whether followers get the primary's pages, not its rows. They then need its major version and at least its limits, and are
-    /// upgraded with it.
+    /// Whether replication is physical (pages), not logical (rows). Followers then need the primary's major version and at least
+    /// its limits, and are upgraded with it.
     pub replicates_pages: bool,
     /// The first version whose read replicas can have replicas.
     pub cascades_since: &'static [u64],
@@ -44,18 +44,18 @@ pub struct Traits {
     pub has_option_file: bool,
     /// How many leading version components must match for two versions to run each other's data.
     pub(super) series_numbers: usize,
-    /// Major versions that can be upgraded to only one other, each with that target.
+    /// Major versions that have only one possible upgrade target, each paired with that target.
     pub(super) upgrade_steps: &'static [(&'static str, &'static str)],
-    /// The major versions that Quorate has modules for; none if it needs none.
+    /// The major versions for which Quorate has server extensions; none if this server needs no extension.
     pub(super) module_majors: Option<RangeInclusive<u32>>,
     pub(super) audit_settings: &'static [AuditSetting],
     pub(super) parameter_rules: &'static LazyLock<Rules>,
     pub(super) parameters_of_aws: &'static [&'static str],
     pub(super) added_parameters: &'static [Added],
     pub(super) parameter_defaults: fn(&str) -> Vec<ParameterDefault>,
-    /// Defaults of RDS that only instances with `has_later_defaults` get, because they change what statements do.
+    /// RDS parameter defaults that only newer instances (`has_later_defaults`) get, because they change what statements do.
     pub later_defaults: &'static [(&'static str, &'static str)],
-    /// The defaults that only Aurora clusters with `has_later_defaults` get.
+    /// The parameter defaults that only newer Aurora clusters (`has_later_defaults`) get.
     pub later_defaults_of_clusters: &'static [(&'static str, &'static str)],
     /// The engine settings that make clients read-only during a blue/green deployment (`Access::ReadOnly`).
     pub read_only_settings: &'static [(&'static str, &'static str)],
@@ -170,13 +170,13 @@ impl Program {
         }
     }
 
-    /// Its name on hosts.
+    /// The database server's name in hosts' reports: `postgres`, `mysql` or `mariadb`.
     #[must_use]
     pub fn name(self) -> &'static str {
         self.traits().name
     }
 
-    /// Its name for people.
+    /// The database server's display name.
     #[must_use]
     pub fn title(self) -> &'static str {
         self.traits().title
@@ -200,7 +200,7 @@ impl Program {
         self.traits().port_default
     }
 
-    /// Bytes of its pages: a volume that has pages of the same size never holds half of one.
+    /// The database server's page size. A volume with the same page size never holds a torn page.
     #[must_use]
     pub fn page_bytes(self) -> u32 {
         self.traits().page_bytes

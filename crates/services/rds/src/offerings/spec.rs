@@ -13,7 +13,7 @@ pub struct ParameterSpec {
     pub data_type: String,
     /// Smallest and largest value of a number, in the parameter's own unit.
     pub range: Option<(String, String)>,
-    /// The words of an enum, where the engine tells them.
+    /// The allowed values of an enum parameter, if the engine reports them.
     pub allowed: Vec<String>,
     /// The engine's own default.
     pub default: String,

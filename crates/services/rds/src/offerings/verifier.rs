@@ -15,9 +15,8 @@ use sha2::{Digest, Sha256};
 const ITERATIONS: u32 = 4096;
 const SALT_BYTES: usize = 16;
 
-/// `SCRAM-SHA-256$4096:salt$stored:server`, as PostgreSQL keeps it (RFC 5803), or `*` and forty digits, as MariaDB does, for
-/// MySQL with `$A$005$…` before. The password cannot be computed from it, but anyone who has it can try passwords: it is never
-/// shown.
+/// A password hash. For PostgreSQL it is `SCRAM-SHA-256$4096:salt$stored:server` (RFC 5803), and for MariaDB `*` and forty digits.
+/// For MySQL, `$A$005$…` precedes MariaDB's form. It is never shown, because it allows offline guessing of the password.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct PasswordVerifier(String);
@@ -29,7 +28,7 @@ impl PasswordVerifier {
         PasswordVerifier(password_hash(password))
     }
 
-    /// The hashes that MySQL's versions check a password against: the newer ones have a random salt with it.
+    /// The password hashes for all MySQL versions. The hash for newer versions has a random salt.
     #[must_use]
     pub fn mysql(password: &str) -> PasswordVerifier {
         let sha2 = sha2_hash(password);
@@ -51,7 +50,7 @@ impl PasswordVerifier {
         &self.0
     }
 
-    /// Tells one verifier from another without showing it.
+    /// A fingerprint that distinguishes password verifiers without revealing them.
     #[must_use]
     pub fn fingerprint(&self) -> String {
         BASE64.encode(&Sha256::digest(self.0.as_bytes())[..12])

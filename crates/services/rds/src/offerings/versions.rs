@@ -1,4 +1,4 @@
-//! The order of versions, and which of them can run whose data.
+//! Orders engine versions, and decides which versions can run each other's data.
 
 use crate::offerings::{ApiEngine, Program, major_of, program_version};
 
@@ -27,8 +27,8 @@ pub fn series_of(program: Program, version: &str) -> String {
         .join(".")
 }
 
-/// Which of a host's versions of an engine program runs data that `recorded` ran: the same one where it is there, else the newest
-/// that shares its data format, be it newer or older. None when there is none.
+/// Chooses the installed version that runs data last run by `recorded`. That is the same version if it is installed, else the
+/// newest with the same data format, even if older. None if there is none.
 #[must_use]
 pub fn version_for<'v>(
     program: Program,
@@ -42,7 +42,7 @@ pub fn version_for<'v>(
     fitting.max_by_key(|version| (*version == recorded, version_key(version)))
 }
 
-/// Whether a version is a later one that runs the data of another as it is.
+/// Whether `to` is a later version that runs the data of `from` without conversion.
 #[must_use]
 pub fn is_minor_upgrade(from: &str, to: &str) -> bool {
     let program = Program::of_version(from);
@@ -53,7 +53,7 @@ pub fn is_minor_upgrade(from: &str, to: &str) -> bool {
         && version_key(to) > version_key(from)
 }
 
-/// Whether a database of this engine can be brought from one version to another by itself, with data of another format. MySQL
+/// Whether a database of this engine can be upgraded directly from one version to another with a different data format. MySQL
 /// upgrades only from the previous LTS release.
 #[must_use]
 pub fn is_major_upgrade(engine: &str, from: &str, to: &str) -> bool {
@@ -68,8 +68,8 @@ pub fn is_major_upgrade(engine: &str, from: &str, to: &str) -> bool {
         && version_key(to) > version_key(from)
 }
 
-/// Whether data of one version is of another format than that of the other one. A major version of `aurora-mysql` has
-/// several series of engine programs below it.
+/// Whether two versions of an engine have different data formats. One major version of `aurora-mysql` may run on several release
+/// series of MySQL and MariaDB.
 #[must_use]
 pub fn is_of_other_format(engine: &str, one: &str, other: &str) -> bool {
     if engine != ApiEngine::AuroraMysql.name() {
@@ -98,7 +98,7 @@ mod tests {
             (Postgres, "15.18", &["15.20", "15.19"], Some("15.20")),
             // A version that was asked for is kept as long as it is there.
             (Postgres, "15.18", &["15.20", "15.18"], Some("15.18")),
-            // A host that is not upgraded yet.
+            // The host has only an older minor version, which runs the data too.
             (Postgres, "15.18", &["15.9"], Some("15.9")),
             (Postgres, "15.18", &["17.5", "14.22"], None),
             (Postgres, "15.18", &[], None),

@@ -8,7 +8,7 @@ use crate::clusters::model::Cluster;
 use crate::clusters::records::{member_endpoint_id, reader_endpoint_id, writer_endpoint_id};
 use crate::model::{Desired, Instance, Order, id_of_cluster, reported_name};
 
-/// A proxy's target.
+/// The instance or cluster behind a DB proxy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the others are as in its record")]
 pub struct Database {
@@ -19,15 +19,16 @@ pub struct Database {
     pub engine_version: String,
     pub desired: Desired,
     pub epoch: Epoch,
-    /// Whether it pauses when it has no connections.
+    /// Whether this is a serverless database that pauses when it has no connections.
     pub pauses: bool,
     /// Its DB instances.
     pub members: Vec<DatabaseMember>,
-    /// The ids of the instances whose proxy drains stay in force: they are about to reboot, or end their drains themselves.
+    /// The ids of this database's instances that DB proxies must keep draining: they are about to reboot, or their agents end the
+    /// drain themselves.
     pub rebooting: Vec<String>,
 }
 
-/// One DB instance of a target.
+/// One DB instance of the database behind a DB proxy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[allow(missing_docs, reason = "they are as in its record")]
 pub struct DatabaseMember {

@@ -18,11 +18,12 @@ use crate::model::Instance;
 
 /// The grace period for running transactions.
 const GRACE_MS: u64 = 5_000;
-/// After this long, a planned change goes ahead without the gateways that have not reported their drain.
+/// After this long, a planned failover or reboot goes ahead, even if some gateways have not reported that their proxies are
+/// drained.
 const GO_AHEAD_MS: u64 = GRACE_MS + 1_000;
-/// A planned change that has not begun after this long needs a new drain.
+/// If a planned failover or reboot has not begun after this long, DB proxies must be drained again.
 const RENEW_MS: u64 = GO_AHEAD_MS + 2_000;
-/// After this long a drain expires and clients resume, even if the planned change never came.
+/// After this long a DB proxy drain expires and clients resume, even if the planned failover or reboot never came.
 const EXPIRY_MS: u64 = RENEW_MS + 2_000;
 
 /// A planned failover or reboot.
@@ -30,11 +31,12 @@ const EXPIRY_MS: u64 = RENEW_MS + 2_000;
 pub struct Interruption {
     /// The resource id of an instance or a cluster.
     pub database: String,
-    /// Its epoch before the change.
+    /// The database's epoch before the planned failover or reboot.
     pub epoch: Epoch,
     /// The servers that stop or change their role.
     pub servers: Vec<SocketAddr>,
-    /// For a reboot, the resource id of the DB instance, or a `reader_id` if no order tells when it is over.
+    /// For a reboot: the resource id of the DB instance. It is a `reader_id` instead if no reboot request in the catalog shows when
+    /// the restart is over.
     pub reboot_of: Option<String>,
 }
 
@@ -44,7 +46,7 @@ pub struct Interruption {
 pub struct Drain {
     /// The planned failover or reboot.
     pub interruption: Interruption,
-    /// When it was announced.
+    /// When the drain was requested.
     pub since: UnixMillis,
 }
 
@@ -58,7 +60,7 @@ impl Record for Drain {
 pub enum Clearance {
     /// The interruption may begin.
     Granted,
-    /// The interruption must wait. The plan announces it to the gateways, unless that is already done.
+    /// The failover or reboot must wait for DB proxies to drain. The plan, if any, requests that drain from the gateways.
     Pending(Option<Plan>),
 }
 
@@ -83,7 +85,7 @@ impl Interruption {
         }
     }
 
-    /// A reboot of its primary.
+    /// The interruption that a reboot of this instance's primary causes for DB proxies.
     pub(crate) fn reboot(instance: &Instance) -> Interruption {
         let servers = Vec::from_iter(
             instance
@@ -98,7 +100,8 @@ impl Interruption {
         }
     }
 
-    /// A restart of the reader on this node; none unless it serves a Multi-AZ DB cluster. Its agent calls `finish`.
+    /// The interruption that restarting the reader on this node causes for DB proxies; none unless it serves a Multi-AZ DB cluster.
+    /// The reader's agent ends the drain with `finish`.
     pub(crate) fn reader(instance: &Instance, node: &NodeId) -> Option<Interruption> {
         let member = instance
             .cluster
@@ -111,7 +114,7 @@ impl Interruption {
         })
     }
 
-    /// A change of an Aurora cluster that interrupts these members.
+    /// The interruption, for DB proxies, of these members of an Aurora cluster.
     pub fn of_members<'a>(
         cluster: &Cluster,
         members: impl IntoIterator<Item = &'a ClusterMember>,
@@ -128,7 +131,8 @@ impl Interruption {
         }
     }
 
-    /// A restart of an Aurora reader that nobody has ordered. Its agent calls `finish`.
+    /// The interruption that an unrequested restart of an Aurora reader causes for DB proxies. The reader's agent ends the drain
+    /// with `finish`.
     pub fn of_reader(cluster: &Cluster, member: &ClusterMember, node: &NodeId) -> Interruption {
         Interruption {
             reboot_of: Some(reader_id(&member.resource_id, node)),
@@ -136,7 +140,7 @@ impl Interruption {
         }
     }
 
-    /// Whether the interruption may begin. Unreadable records do not delay it.
+    /// Whether DB proxies have drained, so that this failover or reboot may begin. Unreadable records do not delay it.
     pub fn clearance(&self, view: &View, now: UnixMillis) -> Clearance {
         self.decide(view, now).unwrap_or_else(|error| {
             tracing::error!(%error, "a planned change does not wait for proxies");
@@ -181,7 +185,7 @@ impl Interruption {
         })
     }
 
-    /// For agents: announces the interruption if need be. True once it may begin.
+    /// Asks DB proxies to drain for this failover or reboot, if needed. Returns true once it may begin. Agents call this.
     pub async fn request(&self, catalog: &Catalog) -> Result<bool, CatalogError> {
         match self.clearance(catalog.view(), UnixMillis::now()) {
             Clearance::Granted => Ok(true),
@@ -190,7 +194,7 @@ impl Interruption {
         }
     }
 
-    /// Ends the drain, if there is one.
+    /// Ends the DB proxies' drain for this failover or reboot, if there is one.
     pub async fn finish(&self, catalog: &Catalog) -> Result<(), CatalogError> {
         if let Some(stored) = catalog.view().read::<Drain>(self.id())? {
             catalog.commit(Txn::new().remove(&stored)).await?;
@@ -209,7 +213,7 @@ impl Interruption {
 }
 
 impl Drain {
-    /// Whether its servers get no new transactions.
+    /// Whether this drain still keeps DB proxies from starting transactions on the affected servers.
     pub fn is_in_force(&self, database: &Database, now: UnixMillis) -> bool {
         let Interruption {
             database: id,
@@ -223,12 +227,12 @@ impl Drain {
             && now.millis_since(self.since) < EXPIRY_MS
     }
 
-    /// Whether running transactions may still finish.
+    /// Whether the drain's grace period still lets running transactions finish.
     pub fn has_grace(&self, now: UnixMillis) -> bool {
         now.millis_since(self.since) < GRACE_MS
     }
 
-    /// Removes the drains that are over.
+    /// Plans the removal of DB proxy drain requests that have ended.
     pub(crate) fn plan_removals(view: &View, now: UnixMillis) -> Result<Vec<Plan>, CatalogError> {
         let mut plans = Vec::new();
         for stored in view.list::<Drain>()? {

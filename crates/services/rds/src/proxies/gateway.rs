@@ -11,17 +11,18 @@ use super::Proxy;
 /// A gateway's report on its DB proxies, written while the region has proxies. Id in the catalog: the gateway's name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProxyGateway {
-    /// When it was written.
+    /// When the gateway wrote this report.
     pub seen_at: UnixMillis,
-    /// The proxies with clients here, by resource id. Such gateways divide a proxy's connections among them.
+    /// The DB proxies that have clients on this gateway, by resource id. Such gateways divide a proxy's connection limit among
+    /// them.
     pub busy: BTreeSet<String>,
-    /// The drains that are complete here, by their ids, with their starts.
+    /// The drain requests that this gateway's proxies have completed: each one's id and start time.
     pub drained: BTreeMap<String, UnixMillis>,
     /// The health of each proxy's target, by the proxy's resource id.
     pub health: BTreeMap<String, Health>,
 }
 
-/// The outcome of a proxy's last trial login.
+/// The outcome of a DB proxy's last test login to its database.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Health {
     /// The resource id of the database that was tried.
@@ -33,7 +34,7 @@ pub struct Health {
 }
 
 impl ProxyGateway {
-    /// How often an unchanged record is written.
+    /// The interval at which a gateway rewrites its unchanged proxy report, as a heartbeat.
     pub const RENEW_MS: u64 = 5_000;
 
     /// The worst health that any gateway reports for a proxy's current target.
@@ -50,7 +51,7 @@ impl ProxyGateway {
             .max_by_key(|it| it.reason.is_some()))
     }
 
-    /// The gateways that have not missed two renewals.
+    /// The proxy reports of the gateways that are alive, meaning that they have not missed two heartbeats.
     pub fn alive(view: &View, now: UnixMillis) -> Result<Vec<Stored<ProxyGateway>>, CatalogError> {
         view.select(|it: &ProxyGateway| now.millis_since(it.seen_at) < 3 * ProxyGateway::RENEW_MS)
     }

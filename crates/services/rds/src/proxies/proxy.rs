@@ -87,7 +87,7 @@ pub struct Network {
 }
 
 impl EngineFamily {
-    /// The family of an instance or a cluster.
+    /// The proxy engine family for an instance's or cluster's engine version.
     pub fn of_version(engine_version: &str) -> EngineFamily {
         if Program::of_version(engine_version).traits().greets_first {
             EngineFamily::Mysql
@@ -147,7 +147,7 @@ impl Proxy {
             .map_or(Ok(None), |id| Database::find(view, id))
     }
 
-    /// Moves the proxies of one database to another, by their resource ids.
+    /// Adds to `txn` that the DB proxies of the database `from` get the database `to` as their target. Both are resource ids.
     pub(crate) fn retarget(
         view: &View,
         mut txn: Txn,

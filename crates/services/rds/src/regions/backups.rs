@@ -60,7 +60,8 @@ fn decide_log(
             .last_mut()
             .filter(|last| last.since == chain.since && last.end() == chain.end())
         {
-            // The chain stays open until the next one begins: its base snapshot may still be in transit.
+            // Do not copy the source's end marker: this stretch of log stays open until the next one begins, as its base snapshot
+            // may still be in transit.
             (last.until, last.ended) = (chain.until, None);
         }
     }
@@ -91,7 +92,8 @@ impl Envoy {
                     InstanceBackup::resource(&following.id),
                 ),
             },
-            // A source that was rolled back starts its next log chain above all offsets copied here, so replication can continue.
+            // Backup replication can always register anew: a source that was rolled back starts its next log chain above all
+            // offsets copied here.
             may_begin: true,
             seed: None,
         };
@@ -176,7 +178,7 @@ mod tests {
 
     use super::*;
 
-    /// Builds a log chain from runs of folder, start offset and end offset, with one file per unit of offset.
+    /// Builds a test chain of archived log from tuples of folder, start offset and end offset, with one file per unit of offset.
     fn chain(runs: &[(&str, u64, u64)]) -> Chain {
         let run = |&(folder, after, end): &(&str, u64, u64)| LogRun {
             folder: folder.to_owned(),

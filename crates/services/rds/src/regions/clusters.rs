@@ -175,8 +175,8 @@ impl Envoy {
         }
     }
 
-    /// Requests a copy of the initial snapshot that the source's region has `taken`, and gives it to the replica's restore once
-    /// it has arrived.
+    /// Requests a copy of the seed snapshot that the source's region has `taken`. Once the copy has arrived, makes it the source of
+    /// the replica's restore.
     fn take_seed(
         &self,
         following: &Stored<ClusterFollowing>,

@@ -25,7 +25,7 @@ pub(crate) fn folder_of_copies(region: &RegionName) -> String {
     format!("rds/copies/{region}/")
 }
 
-/// The record of a copy that is to be made of the snapshot `id` of the region `from`.
+/// The initial record of this region's copy of the snapshot `id`, which is in the region `from`.
 pub(crate) fn arriving(
     here: &ResourceOwner,
     from: &RegionName,
@@ -86,7 +86,7 @@ pub(super) trait Copied: Record {
 
     fn status(&mut self) -> &mut SnapshotStatus;
 
-    /// Its source's ARN.
+    /// The ARN of the snapshot that this one is a copy of.
     fn source(&self) -> Option<&str>;
 
     /// The snapshot's root object, and the function that reads it if it is a manifest.
@@ -129,7 +129,7 @@ impl Copied for ClusterSnapshot {
 }
 
 impl Envoy {
-    /// An event of a snapshot, unless that is a replica's initial snapshot (seed), which users do not see.
+    /// A transaction with an event about a copied snapshot. It is empty for a replica's seed snapshot, which users do not see.
     pub(super) fn told<S: Copied>(&self, id: &str, message: &str, category: EventCategory) -> Txn {
         if id.starts_with("seed:") {
             return Txn::new();

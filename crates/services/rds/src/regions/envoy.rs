@@ -1,6 +1,6 @@
-//! Polls the regions that this one follows, while this node's voter leads the catalog.
+//! Polls the regions that this one replicates from, while this node leads the catalog.
 //!
-//! Each step starts from the records and can be repeated, also beside one that still runs on an earlier leader.
+//! Each step starts from the records and is idempotent, even if an earlier leader still runs the same step.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -29,9 +29,9 @@ use crate::model::{
 };
 
 const STEP_EVERY: Duration = Duration::from_secs(1);
-/// How long another region must fail before that is reported, so that an election goes unnoticed.
+/// How long calls to another region must fail before that is reported, so that a leader election there goes unnoticed.
 const FAILING_MAX: Duration = Duration::from_secs(3);
-/// Snapshots that are copied at once: each has one object on this node's disk.
+/// The most snapshots copied from other regions at once. Each copy keeps one archive object on this node's disk.
 const COPIES_MAX: usize = 4;
 
 /// The task that polls other regions for the replicas, snapshot copies and backups that this region follows.
@@ -48,7 +48,7 @@ pub struct Envoy {
     pub endpoint_address: IpAddr,
     /// A scratch folder for objects that are being copied. It is emptied at each start.
     pub scratch: PathBuf,
-    /// The reader of the manifests of clusters' snapshots.
+    /// The function that parses a cluster snapshot's manifest, and rewrites it for a copy in another folder.
     pub move_cluster_manifest: MoveManifest,
 }
 
@@ -67,7 +67,7 @@ pub(super) enum EnvoyError {
 }
 
 impl EnvoyError {
-    /// Whether another attempt would end the same way.
+    /// Whether the error is permanent, so that a retry would fail too.
     pub(super) fn is_final(&self) -> bool {
         match self {
             EnvoyError::Neighbour(error) => error.is_final(),
@@ -85,9 +85,9 @@ enum Job {
     CopyCluster(String),
     /// Exchange the records of global clusters with this region.
     Gossip(RegionName),
-    /// Report this region's member to the primary's (home) region of this global cluster.
+    /// Report this region's member cluster to the primary's region of the global cluster with this id.
     Report(String),
-    /// Remove a follower whose region was unlinked, so that its source keeps no log for it.
+    /// Remove the record of a replica whose region was unlinked, so that its source stops retaining log for it.
     Forget(String),
 }
 
@@ -190,7 +190,7 @@ impl Envoy {
                 Err(error) => tracing::debug!(?job, %error, "another region is asked again"),
             }
             tokio::select! {
-                // Gossip a change at once, because clients wait during a switchover.
+                // Send a change of a global cluster's record to the other region at once, because clients wait during a switchover.
                 Ok(()) = globals.changed(), if matches!(job, Job::Gossip(_)) => {}
                 () = tokio::time::sleep(STEP_EVERY) => {}
             }
@@ -292,7 +292,7 @@ impl Envoy {
         }
     }
 
-    /// Tells the source's region that nothing more is needed, and then removes the record.
+    /// Tells the source's region that this region has stopped replicating from it, and then removes the local replication record.
     pub(super) async fn leave<F: Record>(
         &self,
         region: &RegionName,

@@ -10,10 +10,10 @@ use super::Envoy;
 use crate::global::{Copies, GlobalCluster, member_of};
 
 const RECORDS_AT_ONCE: usize = 32;
-/// A member that has no cluster after this time has left, or its creation has failed.
+/// A global cluster's member that has no cluster record after this long has left, or its creation has failed.
 const JOIN_MS_MAX: u64 = 30_000;
 
-/// The records that a region has confirmed, by their ids.
+/// The versions of global clusters' records that another region has acknowledged, by id.
 pub(super) type Confirmed = BTreeMap<String, GlobalCluster>;
 
 /// The addresses at which other regions reach an endpoint. `shared` is this host's `endpoint_address`.
@@ -29,7 +29,7 @@ fn decide_gateways(
         vec![at.on(shared)]
     };
     addresses.dedup();
-    // On another machine, a loopback address would lead to another database.
+    // Omit loopback addresses for other machines, where they would lead to a different database.
     addresses
         .retain(|address| !address.ip().is_loopback() || nodes.iter().all(IpAddr::is_loopback));
     addresses
@@ -44,8 +44,8 @@ impl Envoy {
         }
     }
 
-    /// Exchanges the records of global clusters with a region. A region with members is called even without news, so that its
-    /// loss is noticed.
+    /// Exchanges global clusters' records with another region. A region with member clusters is called even if nothing changed, so
+    /// that its outage is noticed.
     pub(super) async fn gossip(
         &self,
         region: &RegionName,

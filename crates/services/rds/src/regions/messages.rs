@@ -10,14 +10,17 @@ use crate::clusters::model::{Cluster, ClusterSnapshot};
 use crate::decide::upgrade::default_group;
 use crate::model::{Follower, Instance, LogOffset, Settings, Snapshot};
 
-/// The RPC that looks up a record. It takes a [`Wanted`], and returns the record if there is one.
+/// The cross-region RPC that looks up an instance, cluster or snapshot. It takes a [`Wanted`], and returns the record if there is
+/// one.
 pub(crate) const FIND: &str = "rds.find";
-/// The RPC with which a follower polls its source. It takes a [`Visit`], and returns [`News`].
+/// The RPC with which a region polls the source instance of its replica or replicated backups. It takes a [`Visit`], and returns
+/// [`News`].
 pub(super) const VISIT: &str = "rds.visit";
-/// The RPC with which a replica cluster polls its source. It takes a [`Visit`]; the answer is a [`ClusterSource`], if that can
-/// still be followed.
+/// The RPC with which a replica cluster polls its source in another region. It takes a [`Visit`], and returns a [`ClusterSource`]
+/// if replication can continue.
 pub(super) const VISIT_CLUSTER: &str = "rds.visit-cluster";
-/// The RPC that deregisters a follower. It takes the id of a `Following` that has ended.
+/// The RPC that deregisters a cross-region replica or backup replication at its source. It takes the id of the ended `Following`
+/// record.
 pub(super) const LEAVE: &str = "rds.leave";
 
 /// The record to look up in another region, by its id.
@@ -41,9 +44,10 @@ pub(crate) struct Found {
 pub(super) struct Visit {
     pub(super) id: String,
     pub(super) follower: Follower,
-    /// Whether the follower would lose nothing to a source that went back to an earlier state.
+    /// Whether the source's region may register this follower anew. That holds if the follower would lose no data to a source that
+    /// was restored to an earlier state.
     pub(super) may_begin: bool,
-    /// The snapshot that a replica waits for.
+    /// The identifier of the seed snapshot that a new replica waits for.
     pub(super) seed: Option<String>,
     /// The follower's membership in a global cluster. A secondary follows whichever cluster in the source's region shares its
     /// history of writes.
@@ -54,7 +58,8 @@ pub(super) struct Visit {
 #[derive(Serialize, Deserialize)]
 pub(super) enum News {
     Deleted,
-    /// The source's region went back to an earlier state, or has given the follower's region up.
+    /// The source's region no longer knows this follower: it was restored to an earlier state, or has declared the follower's
+    /// region lost.
     Forgotten,
     There(Box<Source>),
 }
@@ -95,7 +100,7 @@ pub(crate) fn arn_in(region: &RegionName, account: &AccountId, resource: String)
     .to_string()
 }
 
-/// Settings without the groups, zone and secret of another region.
+/// A source's settings, with defaults in place of the groups, zone and secret that exist only in the source's region.
 pub(crate) fn for_this_region(settings: &Settings) -> Settings {
     Settings {
         parameter_group: default_group(&settings.engine, &settings.engine_version),

@@ -1,6 +1,6 @@
-//! Read replicas, copies of snapshots and replicated backups from other regions (`docs/design/rds-across-regions.md`).
+//! Read replicas, snapshot copies and replicated backups from other regions (`docs/design/rds-across-regions.md`).
 //!
-//! The region that gets the data asks for it; the source's region only answers. Must not know what a request looked like.
+//! The destination region pulls the data; the source's region only answers. Must not know the API's requests.
 
 mod backups;
 mod clusters;

@@ -256,7 +256,7 @@ async fn receive_for_cluster(
     }))
 }
 
-/// This region's cluster, if a secondary may follow it.
+/// This region's primary cluster of a global cluster, if the secondary in the region `from` may replicate from it.
 fn global_primary(
     view: &View,
     from: &RegionName,
@@ -267,7 +267,7 @@ fn global_primary(
         .is_some_and(|it| {
             it.record.members.contains_key(from) && it.record.history == theirs.history
         });
-    // A demoted primary still has log to send.
+    // A primary that was demoted in a switchover still counts, because it has log left to send.
     let leads = |it: &Cluster| {
         it.global.as_ref().is_some_and(|own| {
             own.shares_history(theirs) && (it.replicates.is_none() || own.demotion.is_some())

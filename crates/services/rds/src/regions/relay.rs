@@ -40,7 +40,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
 type TlsError = Box<dyn std::error::Error + Send + Sync>;
 
-/// A port of this node that stands for the source's primary of one epoch. Its connections end when it is dropped.
+/// A local port that forwards to the primary of a replica's cross-region source, at one epoch. Its connections end when it is
+/// dropped.
 pub struct Relay {
     pub(crate) address: SocketAddr,
     pub(crate) epoch: Epoch,
@@ -136,7 +137,7 @@ impl Way {
     }
 }
 
-/// Serves a tunnel in the source's region.
+/// Serves the source region's end of a cross-region tunnel, by relaying it to the primary.
 pub(super) async fn to_primary(
     certificate: IssuedCertificate,
     program: Program,

@@ -121,7 +121,7 @@ impl Envoy {
         }
         let mut record = replica.record.clone();
         record.source = Some(arn_in(region, account, format!("db:{}", source.name)));
-        // A promoted replica has the password that its source had last.
+        // Copy the source's master password hash, so that the replica has the latest password if it is promoted.
         record.settings.master_verifier = source.instance.settings.master_verifier.clone();
         if record != replica.record {
             txn = txn.replace(replica, &record);

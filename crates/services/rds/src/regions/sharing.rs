@@ -16,7 +16,7 @@ pub struct Reception {
     pub catalog: Catalog,
     /// This region's archive.
     pub archive: Option<Archive>,
-    /// The reader of the manifests of clusters' snapshots.
+    /// The function that parses a cluster snapshot's manifest, and rewrites it for a copy in another folder.
     pub move_cluster_manifest: MoveManifest,
 }
 
@@ -44,7 +44,8 @@ impl Reception {
         Shares::of(&self.catalog, with).open(object, folders).await
     }
 
-    /// The objects that a manifest lists; none if it is lost or damaged. The copy meets the same fault, and reports it.
+    /// The archive objects that a snapshot's manifest lists; none if it is lost or damaged. The copying region then hits the same
+    /// fault, and reports it.
     async fn parts(
         &self,
         object: &str,

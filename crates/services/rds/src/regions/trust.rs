@@ -1,7 +1,7 @@
-//! The certificates that may replicate from a resource: its own, and those of its replicas.
+//! The client certificates that may replicate from an instance or cluster: its own, and those of its replicas.
 //!
-//! Nodes of an earlier release know only one certificate for the whole region. While there is such a node, engines show that
-//! one. Afterwards no engine has it.
+//! Nodes of an earlier release know only one replication certificate for the whole region. While such a node exists, engines
+//! present that certificate. Afterwards no engine has it.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -25,7 +25,7 @@ const SECRET: &str = "replication";
 pub struct Trust {
     resource_id: String,
     replicas: BTreeSet<String>,
-    /// The names of its global writer endpoints, in all regions.
+    /// The DNS names of the cluster's global writer endpoints, in all regions.
     global_names: Vec<String>,
     /// The key of the replication certificate authorities. None only until the first node of this release has registered.
     key: Option<String>,
@@ -96,7 +96,8 @@ impl Trust {
         let Some(key) = &self.key else {
             return Ok(issued);
         };
-        // MySQL reloads its certificate only if the list has all of its issuers.
+        // Add the server certificate's issuer to the CA list: MySQL reloads its certificate only if that list has all of its
+        // issuers.
         let last = issued.chain_pem.rfind("-----BEGIN").unwrap_or(0);
         issued.root_pem += &issued.chain_pem[last..];
         for resource_id in self.replicas.iter().chain([&self.resource_id]) {
@@ -106,7 +107,7 @@ impl Trust {
         Ok(issued)
     }
 
-    /// Whether a certificate from [`Trust::client`] is still valid under the same resource's `later` settings.
+    /// Whether the replication client certificate issued under these trust settings is still valid under the `later` ones.
     pub(crate) fn has_same_client(&self, later: &Trust) -> bool {
         (&self.key, self.has_earlier_nodes) == (&later.key, later.has_earlier_nodes)
     }

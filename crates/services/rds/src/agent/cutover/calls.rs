@@ -17,7 +17,7 @@ const METHOD: &str = "rds.cutover";
 
 /// The timeout for a blue/green deployment's green side to catch up, while writes to a table are blocked.
 pub(super) const REACH_WITHIN: Duration = Duration::from_millis(500);
-/// How long an unused snapshot of a table is kept.
+/// How long an unused read snapshot of a table, opened for a checksum, is kept.
 const SNAPSHOT_TTL: Duration = Duration::from_secs(10);
 
 /// A request to another database's writer. The reply is a text, or none for "not yet".
@@ -27,7 +27,7 @@ pub(super) enum Request {
     ExcludeClients,
     /// Waits until this log position is applied, for up to `REACH_WITHIN`.
     Reach(Position),
-    /// Opens a snapshot of a table. The reply is a ticket for `Checksum`.
+    /// Opens a read snapshot of a table. The reply is a ticket that identifies the snapshot in a `Checksum` request.
     Snapshot(TableSpec),
     Checksum(String),
     Refresh(TableSpec),

@@ -1,6 +1,6 @@
-//! Compares every table of the two sides while clients write to the blue one.
+//! Compares every table of a blue/green deployment's two sides while clients write to the blue side.
 //!
-//! Writes to a table are held until the green side has them all and both sides have a snapshot. The scans then hold up nobody.
+//! Writes to a table are blocked until the green side has caught up and both sides have a snapshot. The scans then block no client.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ use crate::blue_green::Side;
 const SMALL_BYTES: u64 = 8 << 20;
 /// The longest that a table's writes are blocked. The server releases the block by itself a little later.
 const HOLD_MAX: Duration = Duration::from_millis(1_500);
-/// Clients get this much time between two attempts.
+/// The pause between two attempts to compare a table, during which clients can write to it.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 pub(super) struct Comparison<'a> {
@@ -58,7 +58,7 @@ impl Comparison<'_> {
         Ok(found)
     }
 
-    /// Whether the green side applies all commits so far within `REACH_WITHIN`.
+    /// Whether the green side catches up with the blue side's current commits within `REACH_WITHIN`.
     pub(super) async fn is_close(&self) -> Result<bool, StepError> {
         Ok(self
             .host
@@ -88,7 +88,8 @@ impl Comparison<'_> {
         }
     }
 
-    /// A table's checksums on both sides. None if its write block may have ended before both snapshots were taken.
+    /// A table's checksums on the blue and green sides. None if the block on its writes may have ended before both snapshots were
+    /// taken.
     async fn checksums(
         &self,
         table: &TableSpec,

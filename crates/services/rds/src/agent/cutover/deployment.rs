@@ -1,4 +1,4 @@
-//! The work of one side's writer in one stage of a blue/green deployment.
+//! The work that the blue or green side's writer does in one stage of a blue/green deployment.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -61,7 +61,7 @@ impl Task {
             if let Err(error) = noted.await {
                 tracing::warn!(deployment = self.duty.id, %error, "the state of a blue/green deployment was not recorded");
             }
-            // A large schema is checked less often.
+            // Poll less often if the last check took long, as it does with a large schema.
             let calm = FOLLOW_EVERY
                 .max(began.elapsed() * 10)
                 .min(FOLLOW_EVERY * 10);
@@ -84,7 +84,7 @@ impl Task {
         }
     }
 
-    /// Reads the deployment with both sides; none once its stage or this side's writer has changed.
+    /// Reads the blue/green deployment with both its sides; none once its stage or this side's writer has changed.
     fn pair(&self) -> Result<Option<Pair>, CatalogError> {
         let view = self.host.catalog.view();
         let pair = view
@@ -172,7 +172,7 @@ impl Task {
         let master = blue.master().0;
         match self.duty.stage {
             Stage::Publishing => {
-                // A restored database may have the leftovers of its source's deployment.
+                // A restored database may still have replication objects from its source's blue/green deployment, so remove them.
                 server.unlink().await?;
                 if let Some(why) = summary(server.obstacles(master).await?) {
                     return self.enter(Stage::Invalid(why)).await;
@@ -222,7 +222,8 @@ impl Task {
         .await
     }
 
-    /// Samples whether tables are being scanned, and records that time. It ends only with an error.
+    /// Adds the time that the blue/green comparison spends scanning tables to the deployment's record, by sampling. Returns only on
+    /// an error.
     async fn count_scans(&self, sides: &Comparison<'_>) -> CatalogError {
         let mut ticks = tokio::time::interval(Duration::from_millis(SCAN_SAMPLE_MS));
         loop {

@@ -1,4 +1,5 @@
-//! The work of a global cluster's writer: it hands over, completes its promotion, or checks that it follows.
+//! The work of a global cluster's writer: it hands over in a switchover, completes its promotion, or monitors its replication from
+//! the primary.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -72,7 +73,7 @@ pub(super) fn route(host: &Arc<AgentHost>, router: &mut Router) {
     );
 }
 
-/// Whether the cluster's primary has logged a nondeterministic statement.
+/// Whether the global cluster's primary has logged a nondeterministic statement since this secondary was copied from it.
 fn has_other_values(view: &View, cluster: &Cluster) -> Result<bool, CatalogError> {
     let source = view
         .read::<ClusterFollowing>(&cluster.resource_id)?
@@ -170,7 +171,8 @@ async fn step(
 }
 
 impl Step<'_> {
-    /// Changes the global cluster, unless its transition or the cluster's epoch has changed meanwhile.
+    /// Edits the global cluster's record, unless its switchover or failover state, or the local cluster's epoch, has changed
+    /// meanwhile.
     async fn change(&self, edit: impl FnOnce(&mut GlobalCluster)) -> Result<(), StepError> {
         let view = self.host.catalog.view();
         let read = &self.global.record;
@@ -206,7 +208,7 @@ impl Step<'_> {
             .await
     }
 
-    /// Whether the secondary in `region` replays up to `wanted` in time. A replayed position is on its volume.
+    /// Whether the secondary in `region` replays the log up to `wanted` within the timeout. Replayed log is stored on its volume.
     async fn is_reached(
         &self,
         region: &RegionName,
@@ -368,7 +370,8 @@ impl Step<'_> {
                 .await?;
             return Ok(());
         }
-        // An engine that is refused its log looks connected briefly at each attempt.
+        // Judge by progress, not by connection state: a secondary whose log requests are refused looks connected briefly at each
+        // retry.
         let is_stuck = primary.is_some() && !memory.heartbeats.has_progressed();
         memory.stuck_since = is_stuck.then(|| memory.stuck_since.unwrap_or_else(Instant::now));
         let Some(primary) = primary else {
@@ -403,7 +406,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Measures the lag. Returns the primary's position, if that region tells it.
+    /// Measures this secondary's replication lag. Returns the primary's log position, if the primary's region reports it.
     async fn heartbeat(&self, heartbeats: &mut Heartbeats) -> Result<Option<Position>, StepError> {
         let home = &self.global.record.home;
         let asked_at = UnixMillis::now();

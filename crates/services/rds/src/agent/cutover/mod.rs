@@ -1,6 +1,6 @@
-//! A node's work for blue/green deployments and global clusters, on the writers that run here.
+//! A node's work for blue/green deployments and global clusters, on the writers that run on the node.
 //!
-//! It runs beside the members' drivers, which a long comparison or a silent region must not hold up.
+//! It runs apart from the members' reconcile loops, which a long table comparison or an unreachable region must not delay.
 
 mod calls;
 mod compare;

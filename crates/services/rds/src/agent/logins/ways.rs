@@ -1,4 +1,4 @@
-//! The endpoints through which a member is reached, as clients are told them.
+//! The endpoints through which clients reach a member, as the API reports them.
 
 use std::net::IpAddr;
 
@@ -14,7 +14,7 @@ use crate::model::Instance;
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Ways {
     endpoints: Vec<(String, EndpointAddress)>,
-    /// The id by which policies name the instance, or the member's cluster.
+    /// The resource id by which IAM policies name the instance, or the member's cluster.
     pub(super) resource_id: String,
 }
 

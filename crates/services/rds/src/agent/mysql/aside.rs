@@ -77,7 +77,8 @@ impl Member {
         ))
     }
 
-    /// The instance at the root of a replication chain, whose password they all have; else the instance itself.
+    /// The instance at the root of a replication chain, whose password all its replicas share. For a non-replica, the instance
+    /// itself.
     fn first_source(&self, instance: &Instance) -> Result<Instance, StepError> {
         let mut first = instance.clone();
         while let Some(id) = &first.source {

@@ -1,5 +1,5 @@
-//! A MySQL or MariaDB that follows: an instance's standby, or the engine of a read replica. It follows its source's binary log by
-//! GTID, from where its initial snapshot ends (`mysql_seed`).
+//! A MySQL or MariaDB standby or read replica. It replicates its source's binlog by GTID, starting where its initial snapshot ends
+//! (`mysql_seed`).
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -23,7 +23,7 @@ use crate::offerings::Program;
 
 /// MariaDB's error code for a binlog position that the source does not have, or has purged.
 const NOT_THERE: u32 = 1236;
-/// How long a promotion waits for what was received to be applied.
+/// How long a promotion waits for the follower to apply the binlog events that it has received.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl Member {
@@ -38,13 +38,13 @@ impl Member {
         if assignment.instance().program() == Program::Mysql
             && let Err(error) = undo_unanswered(&self.mysql_paths()?, to.address).await
         {
-            // If the copy does have transactions to undo, it is rebuilt later.
+            // If the former primary does have transactions to roll back, its data is rebuilt later.
             tracing::warn!(instance = %assignment.id(), %error, "unacknowledged transactions could not be discarded: the server starts with its whole log");
         }
         match self.start_follower(assignment, Some(to.clone())).await {
             Err(StepError::Engine(error @ EngineError::ExitedEarly { .. })) => {
-                // Rebuild the copy: only row changes can be rolled back. That is safe, as the primary has every acknowledged
-                // commit.
+                // Rebuild the former primary's data, because only row changes can be rolled back. That is safe: the current primary
+                // has every acknowledged commit.
                 tracing::warn!(instance = %assignment.id(), %error, "a copy cannot be resynchronized: it is rebuilt");
                 Ok(self.paths.remove_data()?)
             }
@@ -141,7 +141,7 @@ impl Member {
         self.keep_receiving(assignment, facts, server, state).await
     }
 
-    /// Whether a user has paused this replica. The catalog is told, for the API's status.
+    /// Returns whether a user has paused this replica's replication, and records that in the catalog for the API's status.
     async fn record_pause(
         &self,
         assignment: &Assignment,
@@ -274,7 +274,7 @@ impl Member {
         if engine.follows.as_ref() == Some(&source) {
             return Ok(false);
         }
-        // The stops below are not a user's pause.
+        // Forget the source first, so that the replication stops below are not mistaken for a user's pause.
         engine.follows = None;
         if apply_received(server).await? {
             if assignment.instance().topology.is_promotable(own)
@@ -318,7 +318,7 @@ impl Member {
         Ok(Progress::Waiting)
     }
 
-    /// Has a follower apply what it received, and lead.
+    /// Promotes a MySQL or MariaDB follower to primary, after it has applied all events that it received.
     pub(super) async fn promote_mysql(
         &mut self,
         assignment: &Assignment,

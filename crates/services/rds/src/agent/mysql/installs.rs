@@ -1,4 +1,4 @@
-//! The host's MySQL or MariaDB for the data of a version.
+//! Finds the host's MySQL or MariaDB installation that can run a given version's data.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -34,7 +34,8 @@ impl AgentHost {
         }
     }
 
-    /// As `mysql`, with the version that the program currently has.
+    /// The MySQL or MariaDB installation for this version, with its version read again from the binary, which may have been
+    /// replaced.
     pub async fn mysql_now(&self, engine_version: &str) -> Result<MysqlHost, StepError> {
         let host = self.mysql(engine_version)?;
         let old = host.install.clone();

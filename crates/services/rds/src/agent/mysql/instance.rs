@@ -44,7 +44,7 @@ impl Member {
         MysqlPaths::new(self.paths.root(), &self.host.account)
     }
 
-    /// Makes an empty database.
+    /// Initializes an empty MySQL or MariaDB data folder.
     pub(super) async fn make_mysql_files(&self, assignment: &Assignment) -> Result<(), StepError> {
         let paths = self.mysql_paths()?;
         self.host.account.make_private_dir(&paths.data())?;
@@ -108,7 +108,8 @@ impl Member {
                 CopyFacts::Led(_) => Pair::Returns,
                 _ => Pair::Answers,
             },
-            // A standby that restarts during its promotion has yet to apply what it acknowledged.
+            // A standby that restarts during its promotion keeps the semi-sync replica role: it has yet to apply the events that it
+            // acknowledged.
             _ if start.upstream.is_some() && instance.source.is_none() => Pair::Answers,
             _ if start.waits_for.is_some() => Pair::Waits,
             _ => Pair::Apart,
@@ -168,10 +169,10 @@ impl Member {
         keep_external_source(server, &self.resource_id).await?;
         let has_copies = !assignment.replicas.is_empty()
             || assignment.instance().topology.followers().next().is_some();
-        // Backups count as copies here, because a restore applies the binlog as a follower does.
+        // Treat log archiving like a follower here, because a restore applies the binlog as a follower does.
         if has_copies || is_archived(assignment.instance()) {
             note_disabled_events(server).await?;
-            // Only log an error: a failed round would delay the next poll of the standby.
+            // Only log an error: failing this supervision pass would delay the next poll of the standby.
             if let Err(error) = self.tell_caveats(assignment, server).await {
                 tracing::warn!(instance = %assignment.id(), %error, "the log was not checked for statements that copies apply differently");
             }
@@ -198,7 +199,7 @@ impl Member {
         };
         self.data.logs_checked_at = Some(Instant::now());
         let archived_until = self.archived_until()?;
-        // Keep all binlogs while a snapshot, or a backup chain that is about to begin, may need them.
+        // Keep all binlogs while a snapshot in progress, or log archiving that is about to begin, may need them.
         if self.taking.is_some() || (is_archived(assignment.instance()) && archived_until.is_none())
         {
             return Ok(());
@@ -224,7 +225,8 @@ impl Member {
         let Some(engine) = self.engine.as_mut() else {
             return Ok(false);
         };
-        // A server that started full may have space again before its first poll.
+        // Check the server's own state too: one that started read-only for lack of storage may have space again before its first
+        // poll.
         if engine.reads_only == reads_only && server.is_full().await == reads_only {
             return Ok(false);
         }
@@ -285,7 +287,7 @@ impl Member {
         Ok(())
     }
 
-    /// Gives the server the parameters that are asked for, if it was last given others. Whether the record now says so.
+    /// Applies the desired parameters to the server, if they changed. Returns whether the instance's record was updated to say so.
     pub(super) async fn keep_mysql_parameters(
         &mut self,
         assignment: &Assignment,
@@ -296,7 +298,7 @@ impl Member {
             .await
     }
 
-    /// Gives the server the parameters that are asked for, if it was last given others. Returns their digest.
+    /// Applies the desired parameters to the server, if they changed. Returns their digest.
     pub(super) async fn give_mysql_parameters(
         &mut self,
         assignment: &Assignment,

@@ -1,6 +1,7 @@
-//! A standby of MySQL or MariaDB mirrors its primary's binary log while users read that, and leads with it after a failover.
+//! A MySQL or MariaDB standby mirrors its primary's binlog while users read that binlog. After a failover, the mirror becomes its
+//! own binlog.
 //!
-//! The mirrored binlog never decides whether a standby is promoted: where it cannot be used, the standby leads with its own log.
+//! The mirror never decides whether a standby is promoted: if it is unusable, the new primary keeps its own binlog.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -90,7 +91,8 @@ fn server_of(host: &AgentHost, primary: &Primary) -> Result<Arc<RunningMysql>, S
 }
 
 impl Member {
-    /// Has a standby mirror its primary's log, or stop that. True while a planned failover should wait for the mirror.
+    /// Starts or stops a standby's mirroring of its primary's binlog. Returns true while a planned failover should wait for the
+    /// mirror.
     pub(super) async fn keep_mirror(
         &mut self,
         assignment: &Assignment,

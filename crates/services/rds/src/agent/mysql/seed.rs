@@ -1,4 +1,4 @@
-//! The copy that a follower of MySQL or MariaDB begins with: a snapshot that its source's agent puts into the archive for it.
+//! The initial data (seed) of a MySQL or MariaDB follower: a snapshot that its source's agent puts into the archive for it.
 
 use quorate_base::UnixMillis;
 use quorate_control::{Progress, Txn, retry};
@@ -13,8 +13,8 @@ use crate::model::{Restore, Snapshot, SnapshotStatus, resource_id};
 use crate::offerings::major_of;
 
 impl Member {
-    /// Restores the source's snapshot, once that is in the archive. Any existing copy stays until then, and its engine may run on
-    /// it.
+    /// Seeds this follower from its source's snapshot, once that is in the archive. Any existing data stays until then, and the
+    /// engine may run on it.
     pub(super) async fn seed(
         &mut self,
         assignment: &Assignment,
@@ -111,7 +111,7 @@ impl Member {
             self.paths.take_image()?;
             return Ok(self.mark(assignment, &from.lineage, role)?);
         }
-        // From here on no commit relies on the present copy.
+        // From here on, no commit relies on this follower's old data.
         self.end_engine(StopMode::Fast).await;
         let Some(incarnation) = self.begin_another_life(assignment).await? else {
             return Ok(self.paths.discard_image()?);
@@ -131,7 +131,7 @@ impl Member {
     async fn end_seed(&self, id: &str) -> Result<(), StepError> {
         let ended = retry(|| async {
             let seed = self.host.catalog.read::<Snapshot>(id).await?;
-            // The controller removes the initial snapshots (seeds) of past incarnations.
+            // Ignore a seed snapshot that is being deleted. The controller removes those of a follower's past incarnations.
             let Some(seed) = seed.filter(|s| s.record.status != SnapshotStatus::Deleting) else {
                 return Ok(());
             };

@@ -24,7 +24,7 @@ impl Member {
             .standby()
             .and_then(|(node, _)| assignment.instance().copy_name(node));
         let state = standby_state(server).await?;
-        // Accounts are made by commits, which must not wait for the standby that they are for.
+        // Create the standby's replication account only while commits do not wait for the standby, which cannot connect without it.
         if let Some(copy) =
             copy.filter(|_| self.sync.waits_for.is_none() && assignment.wants_standby())
             && !topology.in_sync
@@ -47,7 +47,7 @@ impl Member {
 }
 
 impl Seen {
-    /// The standby's state from MySQL's view. `answered` is the count of semi-sync acknowledgements at the last poll.
+    /// The standby's state as the MySQL primary reports it. `answered` is the count of semi-sync acknowledgements at the last poll.
     fn by_mysql(state: StandbyState, answered: Option<u64>) -> Seen {
         Seen {
             progress: state.connected.then_some(state.answers),

@@ -1,4 +1,4 @@
-//! A PostgreSQL that follows: its copy, its stream, and its promotion.
+//! A PostgreSQL standby or read replica: its base backup, its WAL stream, and its promotion.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -77,7 +77,7 @@ impl Member {
             }
             keep_slots(&*server.admin().await?, &self.wanted_slots(assignment)).await?;
             if assignment.instance().upgrade.is_some() {
-                // Its source stops for the upgrade, and then runs another major version.
+                // The replica's source stops for the upgrade, and then runs another major version.
                 return self.upgrade_replica(assignment).await;
             }
         } else {
@@ -86,13 +86,13 @@ impl Member {
                 return Ok(Progress::Done);
             }
         }
-        // A server asks for a new stream only once it has replayed what it has.
+        // Count delayed replay as streaming: PostgreSQL requests a new WAL stream only after it has replayed the WAL that it has.
         let is_held_back = lag.is_some_and(|lag| lag.wait.is_some());
         self.watch_stream(assignment, facts, streaming || is_held_back)
             .await
     }
 
-    /// Points the engine at its upstream's present address. True when it had another.
+    /// Points the follower at its upstream's current address. Returns true if the address changed.
     async fn keep_upstream(
         &mut self,
         assignment: &Assignment,
@@ -194,7 +194,7 @@ impl Member {
         })
     }
 
-    /// Records that a fresh copy could not be made. The existing copy keeps serving.
+    /// Records that a new base backup for this follower failed. The engine keeps serving its existing data.
     pub(super) fn note_no_copy(&mut self, assignment: &Assignment, error: &StepError) {
         tracing::warn!(instance = %assignment.id(), %error, "a fresh copy could not be made");
         self.tries.failed(error);
@@ -285,7 +285,7 @@ impl Member {
 /// How long a promotion may take.
 const PROMOTE_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// How long an engine elsewhere may take to take a connection.
+/// The timeout for connecting to an engine on another node.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Whether somebody listens at an engine's address.

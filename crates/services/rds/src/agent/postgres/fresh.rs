@@ -1,7 +1,7 @@
-//! A fresh copy of a follower's data, made beside the one that it has.
+//! A fresh base backup for a follower, made beside its existing data.
 //!
-//! Whether the upstream can be copied is found out by copying it: the present copy stays, and its engine may run on it, until
-//! the fresh one is whole.
+//! Only an attempt shows whether the upstream can be copied. So the existing data stays, and the engine may run on it, until the
+//! fresh copy is complete.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use crate::decide::stream::FreshCopy;
 use crate::model::EventCategory;
 use crate::model::Instance;
 
-/// The minimum and maximum backoff after a copy that could not be made while the engine runs on the present one.
+/// The minimum and maximum backoff after a failed base backup, while the follower's engine runs on its existing data.
 const REST_MIN: Duration = Duration::from_secs(3);
 const REST_MAX: Duration = Duration::from_secs(60);
 
@@ -43,12 +43,12 @@ impl Drop for Growing {
 pub(crate) struct Tries {
     pause: Duration,
     rest_until: Option<Instant>,
-    /// Why the last attempt to copy failed.
+    /// Why the last attempt to copy the upstream's data failed.
     pub(crate) trouble: Option<String>,
 }
 
 impl Tries {
-    /// Records a failed attempt to copy.
+    /// Records a failed attempt to copy the upstream's data.
     pub(crate) fn failed(&mut self, error: &StepError) {
         self.pause = (self.pause * 2).clamp(REST_MIN, REST_MAX);
         self.rest_until = Some(Instant::now() + self.pause);
@@ -64,8 +64,8 @@ impl Tries {
 }
 
 impl Member {
-    /// The progress of the background base backup that will replace this follower's data. One from another upstream or epoch than
-    /// `lineage` is discarded.
+    /// The progress of the background base backup that will replace this follower's data. A backup is discarded unless it is of the
+    /// upstream instance and epoch in `lineage`.
     pub(crate) async fn fresh_copy(
         &mut self,
         lineage: Option<&Lineage>,
@@ -94,7 +94,7 @@ impl Member {
         Ok(FreshCopy::Whole)
     }
 
-    /// Begins a fresh copy of the upstream, which runs `version`.
+    /// Starts a background base backup of the upstream, which runs `version`.
     pub(crate) fn begin_fresh(
         &mut self,
         assignment: &Assignment,
@@ -110,7 +110,7 @@ impl Member {
         }
         let tools = PostgresTools::new(self.host.postgres(version)?, paths.clone());
         let grown = self.grown.clone();
-        // A copy made while the engine runs is outside the driver's steps, so it needs its own permit for heavy work.
+        // A base backup made while the engine runs is not a step of the reconcile loop, so it needs its own permit for heavy work.
         let turn = self
             .turn
             .is_none()
@@ -132,16 +132,16 @@ impl Member {
         Ok(())
     }
 
-    /// Gives up a fresh copy.
+    /// Cancels and removes the base backup that was to replace this follower's data.
     pub(crate) fn discard_fresh(&mut self) -> Result<(), EngineError> {
         self.fresh = None;
         self.paths.discard_fresh()
     }
 
-    /// Replaces the present copy with the complete fresh one. If the standby is currently promotable, discards the fresh copy
+    /// Replaces this follower's data with the completed base backup. If the standby is currently promotable, discards the backup
     /// instead.
     pub(crate) async fn take_fresh(&mut self, assignment: &Assignment) -> Result<(), StepError> {
-        // From here on no commit relies on the present copy.
+        // From here on, no commit relies on this follower's old data.
         self.end_engine(StopMode::Fast).await;
         let incarnation = self.begin_another_life(assignment).await?;
         let (Some(fresh), Some(incarnation)) = (self.fresh.take(), incarnation) else {

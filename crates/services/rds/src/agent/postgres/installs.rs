@@ -1,4 +1,4 @@
-//! The host's PostgreSQL for the data of a version.
+//! Finds the host's PostgreSQL installation that can run a given version's data.
 
 use quorate_postgres::PostgresHost;
 
@@ -25,7 +25,7 @@ impl AgentHost {
         })
     }
 
-    /// As `postgres`, with the version that the programs currently have.
+    /// The PostgreSQL installation for this version, with its version read again from the binaries, which may have been replaced.
     pub async fn postgres_now(&self, engine_version: &str) -> Result<PostgresHost, StepError> {
         let host = self.postgres(engine_version)?;
         let old = host.install.clone();

@@ -1,4 +1,4 @@
-//! A PostgreSQL that leads: its slots, roles, parameters and standby.
+//! A PostgreSQL primary: its replication slots, roles, parameters and standby.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -65,7 +65,7 @@ impl Member {
     /// Applies a new class or version by an in-place restart, if a switchover would lose unreplicated state. Returns whether it
     /// ordered the restart.
     ///
-    /// This comes before the renewed standby is declared in sync, which is what the hand-over waits for.
+    /// This runs before the restarted standby is declared in sync, because that declaration starts the switchover.
     pub(crate) async fn renews_in_place(
         &self,
         assignment: &Assignment,
@@ -119,7 +119,7 @@ impl Member {
             .collect()
     }
 
-    /// Gives the engine the parameters that are asked for. True when something was written.
+    /// Applies the desired parameters to the engine. Returns true if it wrote something.
     pub(crate) async fn keep_parameters(
         &mut self,
         assignment: &Assignment,
@@ -130,7 +130,7 @@ impl Member {
             .await
     }
 
-    /// Has the engine read the parameters that are asked for, if it was last given others. Returns their digest.
+    /// Makes the engine reload its configuration with the desired parameters, if they changed. Returns their digest.
     pub(crate) async fn give_parameters(
         &mut self,
         assignment: &Assignment,
@@ -143,8 +143,8 @@ impl Member {
             let mut wanted = assignment.wanted_without(&self.starts.withheld.names(&digest))?;
             wanted.fit_to_host(host_memory_bytes(), assignment.group.as_ref());
             let mut config = server.config().await;
-            // Only a read replica keeps its limits raised. A standby must report a pending restart, to take lower limits once its
-            // primary has them.
+            // Only a read replica keeps limits such as `max_connections` raised to its primary's. A standby must report a pending
+            // restart, so that it takes lower limits once its primary has them.
             let role = assignment
                 .instance()
                 .topology
@@ -226,7 +226,7 @@ pub(crate) async fn keep_slots(
         .iter()
         .filter(|s| s.physical && !wanted.contains(&s.name))
     {
-        // A copy under way has temporary slots of its own.
+        // Drop only Quorate's permanent slots. A base backup in progress has temporary slots of its own.
         if slot.name.starts_with("quorate_") || slot.name.starts_with("replica_") {
             drop_slot(admin, &slot.name).await?;
         }

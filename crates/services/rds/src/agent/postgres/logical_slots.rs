@@ -1,7 +1,7 @@
 //! The agent's part in carrying logical replication slots through a failover (docs/design/rds-logical-slots.md).
 //!
-//! A failure in a supervision round is logged and does not end the round: what is recorded stays valid, and the rest of the round
-//! keeps commits going.
+//! A failure here is logged, and does not abort the supervision pass. The recorded slots stay valid, and the rest of the pass keeps
+//! commits going.
 
 use quorate_base::Epoch;
 use quorate_postgres::{CarriedSlots, LostSlot, RunningPostgres, SlotTakeover};

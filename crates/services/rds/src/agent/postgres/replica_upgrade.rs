@@ -1,9 +1,10 @@
-//! A PostgreSQL read replica whose source was brought to another major version.
+//! Upgrades a PostgreSQL read replica after its source's major version upgrade.
 //!
-//! It cannot follow from where it is, so what its source has is copied beside its data. Its engine serves what it has meanwhile.
+//! The replica cannot continue from its position, so the source's data is copied beside its own. Its engine serves the old data
+//! meanwhile.
 //!
-//! Invariant: one transaction gives the replica the version and a new incarnation. Before it, the present copy counts. After it
-//! the node makes a copy for that incarnation, and finds the complete one.
+//! Invariant: one catalog transaction gives the replica the new version and a new incarnation. Before it, the old data is
+//! authoritative. After it, the node needs a copy for that incarnation, and finds the completed one.
 
 use quorate_base::UnixMillis;
 use quorate_control::Progress;
@@ -18,7 +19,7 @@ use crate::decide::upgrade::can_follow;
 use crate::model::{EventCategory, Role};
 
 impl Assignment {
-    /// The source that a replica is to be copied from, once that has the version which the replica is to get.
+    /// The source that this replica is to be recopied from, once the source runs the replica's target version.
     pub(crate) fn upgraded_source(&self, role: Role) -> Option<UpstreamFacts> {
         let instance = self.instance();
         let source = self.source.as_ref()?;
@@ -56,7 +57,7 @@ impl Member {
         Ok(Progress::Waiting)
     }
 
-    /// The commit point of a replica's upgrade. Does nothing if it has become an instance of its own.
+    /// Commits a replica's major upgrade in the catalog. Does nothing if the replica was promoted meanwhile.
     async fn declare_replica_upgraded(
         &self,
         assignment: &Assignment,

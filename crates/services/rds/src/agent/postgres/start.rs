@@ -66,7 +66,8 @@ impl Member {
             engine.server.process().kill().await;
             return Err(e.into());
         }
-        // Run the upkeep at every start: the C library may have changed, also after a stop or a minor upgrade.
+        // Update the engine's internal SQL objects at every start: the C library may have changed, also after a stop or a minor
+        // upgrade.
         if leads && instance.credentials_applied.is_some() {
             keep_up_if_it_can(engine.server.as_ref(), assignment).await;
         }

@@ -66,7 +66,7 @@ fn arns(context: &Context<'_>, pair: &Pair) -> [String; 2] {
     })
 }
 
-/// `Status` and `StatusDetails`, by the agents' last reports.
+/// A blue/green deployment's `Status` and `StatusDetails`, from the agents' last reports.
 pub fn status(deployment: &Deployment) -> (&'static str, Option<String>) {
     status_with(deployment, deployment.reported_trouble())
 }

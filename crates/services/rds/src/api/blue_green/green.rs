@@ -1,4 +1,4 @@
-//! The records of a new green side. It begins as a lone read replica with the blue side's settings.
+//! Builds the records of a blue/green deployment's green side. It begins as a single read replica with the blue side's settings.
 
 use quorate_base::UnixMillis;
 use quorate_control::{Endpoint, Stored, Txn};

@@ -1,4 +1,4 @@
-//! Whether the region's hosts can carry a cluster.
+//! Checks that the region's hosts can run an Aurora cluster.
 
 use std::collections::BTreeSet;
 
@@ -12,8 +12,8 @@ use crate::offerings::{Program, program_version};
 /// The number of zones that an Aurora volume spans.
 const ZONES: usize = 3;
 
-/// Checks that some host can mount a volume and run the engine, in the zone asked for when there is one. A region whose
-/// zones have not all reported yet is given the benefit of the doubt: a member is then placed when they have.
+/// Checks that some host can mount a volume and run the engine, in the requested zone if there is one. The check passes while some
+/// zones have not reported yet: the member is then placed once they have.
 pub(super) async fn check(
     context: &Context<'_>,
     version: &str,

@@ -1,6 +1,6 @@
-//! Requests about DB clusters, checked and written down as intent.
+//! Validates requests about DB clusters, and writes them to the catalog as desired state.
 //!
-//! Owns the parameters and shapes of clusters and their members. Handlers start nothing.
+//! Owns the request parameters and response shapes of clusters and their members. Handlers start nothing.
 
 mod backup;
 mod capacity;

@@ -58,7 +58,7 @@ impl GroupKind for ClusterParameterGroup {
     }
 }
 
-/// The group that a cluster names.
+/// Looks up the DB cluster parameter group with this name.
 pub(crate) async fn named(
     context: &Context<'_>,
     name: &str,
@@ -71,7 +71,7 @@ pub(crate) async fn named(
     }
 }
 
-/// The group that a request names for a cluster of this engine and version.
+/// Looks up a DB cluster parameter group, and checks that it fits this engine and version.
 pub(crate) async fn for_version(
     context: &Context<'_>,
     name: &str,

@@ -18,7 +18,7 @@ type VersionKey = (ApiEngine, Program, Vec<u64>);
 
 /// The engines that hosts report.
 pub(crate) struct Engines {
-    /// The zones in which each version of an engine can run. Those of MySQL come after those that MariaDB stands in with.
+    /// The zones in which each engine version can run. Versions run by MySQL sort after those for which MariaDB substitutes.
     versions: BTreeMap<VersionKey, (String, BTreeSet<ZoneName>)>,
     zones_reported: BTreeSet<ZoneName>,
     /// Why users cannot log in with IAM tokens, by the engine program's version.
@@ -81,7 +81,8 @@ impl Engines {
             .collect()
     }
 
-    /// The newest version of each series of each program that serves a family; MySQL's come before MariaDB's.
+    /// The newest installed version of each release series, for each database server that supports this parameter group family.
+    /// MySQL's come before MariaDB's.
     pub(crate) fn versions_of_family(&self, family: &str) -> Vec<&str> {
         let of_engine = |engine: ApiEngine| {
             self.versions(engine)
@@ -212,8 +213,8 @@ impl Engines {
             .filter(move |own| !is_stand_in(own) && major_of(own) == major_of(version))
     }
 
-    /// Checks that the version can run where it is wanted. A region whose zones have not all reported yet
-    /// is given the benefit of the doubt: the instance is then placed when they have.
+    /// Checks that hosts in the required zones have this engine version. The check passes while some zones have not reported yet:
+    /// the instance is then placed once they have.
     pub(crate) fn check_capacity(
         &self,
         context: &Context<'_>,
@@ -270,7 +271,7 @@ fn suits(program: Program, version: &str, zones: usize) -> (usize, Program, Reve
     )
 }
 
-/// The advice for adding a version, for engines whose versions are those of their programs.
+/// Advice on how to install a missing version, for engines whose API versions equal those of their server binaries.
 fn how_to_add(engine: ApiEngine, version: &str) -> String {
     if engine == ApiEngine::AuroraMysql {
         return if version.starts_with("8.4") {
@@ -283,7 +284,7 @@ fn how_to_add(engine: ApiEngine, version: &str) -> String {
     format!(". Add it on the hosts that should run it: quorate engine add {image}:{version}")
 }
 
-/// The engines that a host's program serves.
+/// The API engines that a host's database server (`postgres`, `mysql` or `mariadb`) can run.
 fn running(program: &str) -> impl Iterator<Item = (ApiEngine, Program)> {
     ApiEngine::ALL.into_iter().flat_map(move |engine| {
         let programs = engine.programs().iter();

@@ -50,8 +50,8 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
             })
     });
     if default_only {
-        // Versions stand newest first: the first of each engine that Quorate has modules for is its default.
-        // That of Aurora MySQL is of 8.0, as for a request without a version.
+        // Versions are sorted newest first. An engine's default is the first for which Quorate has server extensions. Aurora
+        // MySQL's default is an 8.0 version, as for a request without a version.
         let is_later =
             |engine, version| engine == ApiEngine::AuroraMysql && major_of(version) != "8.0";
         shown.sort_by_key(|&(engine, version)| {

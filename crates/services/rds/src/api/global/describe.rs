@@ -93,7 +93,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
         .into_result("GlobalClusters", |(_, element)| element))
 }
 
-/// Builds the response to a change, after sending the change to the other regions, which clients may call next.
+/// Builds the response to a global cluster's change. It first sends the change to the other regions, which clients may call next.
 pub(super) async fn reply(context: &Context<'_>, id: &str, global: GlobalCluster) -> Reply {
     copies(context).spread(id).await?;
     Ok(vec![element(context, "GlobalCluster", id, global)?])

@@ -36,7 +36,8 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     let here = &context.region.name;
     migration::require_switchovers(context).await?;
     let global = retry(|| async {
-        // Global clusters are not keyed by name, so concurrent requests for one name are made to conflict on this record.
+        // Global clusters are not keyed by name. So rewrite the first host's record, to make concurrent requests for one name
+        // conflict.
         let mut txn = Txn::new().hold(context.list::<Host>().await?.first());
         require_free(context, &name).await?;
         let source = source(context).await?;

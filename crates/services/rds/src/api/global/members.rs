@@ -19,7 +19,7 @@ const MEMBERS_MAX: usize = 11;
 pub(super) const NO_MANAGED_PASSWORD: &str =
     "ManageMasterUserPassword isn't supported for global databases.";
 
-/// Refuses an operation that the members of a global cluster do not have.
+/// Refuses the request if this cluster belongs to a global cluster.
 pub(crate) fn require_no_member(cluster: &Cluster) -> Result<()> {
     cluster.global.as_ref().map_or(Ok(()), |_| {
         Err(RdsError::InvalidClusterState(String::from(
@@ -74,7 +74,7 @@ fn check_vacancy(global: &GlobalCluster, region: &RegionName) -> Result<()> {
     Ok(())
 }
 
-/// Refuses a new member's setting that is not the global cluster's `own`.
+/// The error for a new cluster whose `setting` differs from the global cluster's value, `own`.
 fn mismatch<T>(global: &GlobalCluster, setting: &str, own: &str) -> Result<T> {
     invalid(format!(
         "Value for {setting} should match setting for global cluster {}, which is {own}.",
@@ -135,7 +135,8 @@ pub(crate) async fn create_member(context: &Context<'_>) -> Reply {
             .fold(Txn::new(), |txn, it| txn.insert(&cluster.resource_id, it)))
     })
     .await;
-    // After an unknown outcome, a background task removes a member that has no cluster.
+    // If creating the cluster definitely failed, remove it from the global cluster. If the outcome is unknown, a background task
+    // does that when needed.
     if created
         .as_ref()
         .is_err_and(|error| !matches!(error, RdsError::Catalog(_)))
@@ -218,7 +219,8 @@ pub(crate) async fn remove(context: &Context<'_>) -> Reply {
         ));
     };
     match change(context, |global| strike(global, &region)).await {
-        // A secondary must be able to detach while its primary's region is lost. That region learns of that when it is back.
+        // A secondary must be able to detach while the primary's region is down. The primary's region learns of it when it
+        // recovers.
         Err(RdsError::Catalog(_)) if region == context.region.name && region != read.home => {
             retry(|| async {
                 let Some(stored) = member_of(context.catalog().current_view().await?, &id)? else {

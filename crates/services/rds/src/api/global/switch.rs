@@ -12,7 +12,7 @@ use crate::global::{GlobalCluster, Transition, member_of, write};
 use crate::regions::Wanted;
 
 const TARGET: &str = "TargetDbClusterIdentifier";
-/// The target's time to catch up, during which the primary takes writes.
+/// How long a switchover's target may take to catch up, while the primary still takes writes.
 const CATCH_UP_MS_MAX: u64 = 300_000;
 
 /// Starts a global cluster's switchover or failover. Without `AllowDataLoss`, a failover is a switchover.
@@ -84,7 +84,7 @@ async fn switch_over(context: &Context<'_>) -> Reply {
 }
 
 async fn fail_over(context: &Context<'_>) -> Reply {
-    // Another region may know of a failover or of a member that this one has missed.
+    // Sync the global cluster's record first: another region may know of a failover or a member that this region has missed.
     copies(context).spread(&find(context).await?.id).await?;
     let (id, global) = retry(|| async {
         let stored = find(context).await?;

@@ -103,7 +103,7 @@ pub(crate) async fn insert(
     Ok(vec![shape::db_instance(context, &fleet, id, instance)])
 }
 
-/// Rewrites the groups that the settings name unchanged, so that their concurrent deletion conflicts.
+/// Rewrites the records of the groups that the settings refer to, unchanged, so that a concurrent deletion of a group conflicts.
 async fn hold_groups(context: &Context<'_>, txn: Txn, settings: &Settings) -> Result<Txn> {
     let (_, _, subnets) = subnet_group::find(context, &settings.subnet_group).await?;
     let txn = option_group::hold(context, txn, settings.option_group.as_ref()).await?;
@@ -137,7 +137,7 @@ pub(crate) async fn parameter_group_for(
     Ok(group.for_version(context, engine, version).await?.name)
 }
 
-/// Reads and checks everything that a request for a new instance says.
+/// Reads and validates all settings in a request for a new instance.
 async fn settings(context: &Context<'_>) -> Result<(Settings, Option<NewSecret>)> {
     let params = &context.params;
     let engine = check::engine(params.required("Engine")?)?;
@@ -202,7 +202,8 @@ async fn version(
     let told = engines.told(engine, &resolved, asked);
     if is_stand_in(&resolved) && told.is_some() {
         for own in engines.mysql_of_series(&resolved) {
-            // A reason to refuse MySQL is either no obstacle to MariaDB, or is reported for it later.
+            // Ignore why this MySQL version cannot serve the request. The reason either does not apply to the MariaDB fallback, or
+            // is reported for MariaDB later.
             let serves = place(context, engines, own).await.is_ok()
                 && tokens::check(context, own).await.is_ok()
                 && option_group::asked(context, engine.name(), own, None)
@@ -223,7 +224,7 @@ struct Place {
     zone: Option<ZoneName>,
 }
 
-/// Checks that the zones, the subnet group and the hosts go together.
+/// Chooses a new instance's placement, and checks that its zones, its subnet group and the hosts are compatible.
 async fn place(context: &Context<'_>, engines: &Engines, engine_version: &str) -> Result<Place> {
     let params = &context.params;
     let group_name = params.text_or("DBSubnetGroupName", subnet_group::DEFAULT_GROUP);
@@ -292,7 +293,7 @@ fn storage(params: &Params<'_>) -> Result<Storage> {
     storage.checked()
 }
 
-/// A parameter that the service model calls optional and that this engine needs.
+/// Reads a request parameter that is optional in AWS's service model, but required for this engine.
 fn given<'a>(params: &Params<'a>, name: &str) -> Result<&'a str> {
     params.text(name).ok_or_else(|| {
         RdsError::InvalidValue(format!(

@@ -39,7 +39,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// Has the automated backups outlive the instance, or go with it, as the request says.
+/// Adds to `txn` whether a deleted instance's automated backups are retained or deleted, as the request says.
 async fn retain_backups(context: &Context<'_>, stored: &Stored<Instance>, txn: Txn) -> Result<Txn> {
     let goes = context
         .params

@@ -1,4 +1,4 @@
-//! The instances of a region with what their descriptions refer to, read once for a request.
+//! A snapshot of a region's instances and the records that their descriptions refer to, read once per request.
 
 use std::sync::Arc;
 
@@ -91,7 +91,7 @@ impl Fleet {
             .map(|f| f.arn.as_str())
     }
 
-    /// The records of an instance's replicas, of theirs, and so on.
+    /// The records of an instance's read replicas, including cascading ones.
     pub(crate) fn all_below<'f>(&'f self, id: &str) -> Vec<&'f Stored<Instance>> {
         let mut found: Vec<&Stored<Instance>> = Vec::new();
         let mut sources = vec![id];
@@ -133,7 +133,7 @@ impl Fleet {
             .any(|(_, member, record)| member == id || record.pending.new_id.as_deref() == Some(id))
     }
 
-    /// The addresses that endpoints are about to move to, by the endpoints' ids.
+    /// The addresses reserved for pending port changes, by endpoint id.
     pub(crate) fn promised_addresses(&self) -> impl Iterator<Item = (String, EndpointAddress)> {
         let instances = self.instances.iter();
         let of_instances = instances.filter_map(|instance| {
@@ -169,7 +169,7 @@ impl Fleet {
         self.clusters_following(&stored.record).next().map_or(Ok(()), |cluster| Err(RdsError::InvalidInstanceState(format!("DB cluster {cluster} is a read replica of DB instance {}: promote or delete it first.", stored.id))))
     }
 
-    /// An instance that is being made from this snapshot.
+    /// The identifier of an instance that is being restored from this snapshot, if any.
     pub(crate) fn restored_from(&self, snapshot: &str) -> Option<&str> {
         let reads = |instance: &&Stored<Instance>| {
             let restore = instance.record.restore.as_ref();
@@ -291,7 +291,7 @@ pub(crate) fn id_of_kind(context: &Context<'_>, prefix: &str, name: &str) -> Str
         .to_ascii_lowercase()
 }
 
-/// A write conflict error, which makes the attempt retry.
+/// A write conflict error, which makes the request's handler retry.
 pub(crate) fn conflict<R: Record>(id: &str) -> RdsError {
     RdsError::Catalog(CatalogError::Conflict {
         key: key_of::<R>(id),

@@ -1,4 +1,4 @@
-//! `ModifyDBInstance`: reads and checks what is asked; `plan` says what becomes of it.
+//! `ModifyDBInstance`: reads and validates the request. The `plan` module decides which changes apply at once.
 
 use quorate_control::{Stored, Txn, retry};
 

@@ -11,14 +11,15 @@ use crate::api::{Result, refused};
 use crate::decide::storage::growth_min;
 use crate::model::{Instance, PasswordVerifier, PendingChanges, Settings};
 
-/// A request's changes beyond its plain parameters, checked as far as it can be without the instance.
+/// The changes in a `ModifyDBInstance` request that need their own logic, validated as far as possible without the instance.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ModifyRequest {
     pub(super) apply_immediately: bool,
     pub(super) allocated_storage_gib: Option<u32>,
     pub(super) storage_type: Option<String>,
     pub(super) iops: Option<u32>,
-    /// Whether it has `BackupRetentionPeriod`, which the table of request parameters has put into the settings.
+    /// Whether the request has `BackupRetentionPeriod`. The declarative table of request parameters has already put its value into
+    /// the settings.
     pub(super) names_retention: bool,
     pub(super) names_certificate: bool,
     pub(super) names_throughput: bool,
@@ -29,7 +30,7 @@ pub(super) struct ModifyRequest {
     pub(super) version_asked: Option<String>,
     pub(super) allow_major: bool,
     pub(super) verifier: Option<PasswordVerifier>,
-    /// Where clients reach the instance with the port that was asked for.
+    /// The endpoint address reserved for the requested port.
     pub(super) endpoint: Option<EndpointAddress>,
     pub(super) new_id: Option<String>,
     pub(super) parameter_group: Option<String>,
@@ -91,7 +92,7 @@ impl ModifyRequest {
         instance.pending.backup_retention_days = waits.then(|| std::mem::replace(days, before));
     }
 
-    /// Moves settings that need no work to the pending ones, where AWS lets them wait.
+    /// Makes changes pending that need no work here, but that AWS defers to the maintenance window.
     fn postpone(&self, before: &Settings, instance: &mut Instance) {
         let settings = &mut instance.settings;
         let pending = &mut instance.pending;
@@ -126,8 +127,8 @@ impl ModifyRequest {
         }
     }
 
-    /// Applies storage changes. The autoscaling maximum takes effect at once. Type and IOPS need no work, so they do too unless
-    /// they wait for the window.
+    /// Applies storage changes. The autoscaling maximum takes effect at once. So do type and IOPS, which need no work, unless they
+    /// wait for the maintenance window.
     fn change_storage(&self, instance: &mut Instance) -> Result<()> {
         let settings = &mut instance.settings;
         let pending = &mut instance.pending;

@@ -159,7 +159,8 @@ pub(crate) async fn derived_settings(context: &Context<'_>, source: &Settings) -
     let params = &context.params;
     let mut settings = Settings {
         master_secret: None,
-        // The replica inherits the KMS key. `derive` below resets those of `others` that are not inherited.
+        // The replica inherits the KMS key. It also gets the stored-only parameters in `others`; `derive` below resets those that
+        // are not inherited.
         recorded: Recorded {
             key: source.recorded.key.clone(),
             others: source.recorded.others.clone(),

@@ -144,7 +144,7 @@ fn with_replication(element: Element, fleet: &Fleet, id: &str, instance: &Instan
         ))
 }
 
-/// Whether a replica's replication is well, and AWS's word for how it is.
+/// Whether a replica's replication is healthy, and AWS's status string for it.
 fn replication_status(fleet: &Fleet, instance: &Instance) -> Option<(bool, &'static str)> {
     instance.source.as_ref()?;
     instance.topology.serving?;

@@ -1,4 +1,4 @@
-//! Which version an instance can be upgraded to, and what another major one asks for.
+//! Resolves the version that an instance can be upgraded to, and checks the preconditions of a major upgrade.
 
 use quorate_base::NodeId;
 use quorate_control::Stored;
@@ -16,11 +16,11 @@ use crate::offerings::{
 const NEEDS_FLAG: &str =
     "The AllowMajorVersionUpgrade flag must be present when upgrading to a new major version.";
 
-/// A version that an instance or a cluster is to get.
+/// The target version of an instance's or cluster's upgrade.
 pub(crate) struct Target {
     /// The target version, which some host has installed.
     pub(crate) version: String,
-    /// The version that users see in its place.
+    /// The version that the API reports instead of the installed target version, if they differ.
     pub(crate) told: Option<String>,
 }
 
@@ -73,8 +73,8 @@ pub(crate) fn target(
     })
 }
 
-/// Whether the present engine stands in for the asked version too, so that only the reported version changes. The rules of
-/// upgrades then hold between the reported versions.
+/// Whether the running engine version also substitutes for the requested one, so that only the reported version changes. The
+/// upgrade rules then apply between the reported versions.
 pub(crate) fn keeps_stand_in(
     engines: &Engines,
     engine: &str,

@@ -63,7 +63,7 @@ const CLUSTERS: &[Row] = &[
     acted(&["DBSubnetGroupName"], SETS).shown_as("DBSubnetGroup"),
     refused(&["DataGroupRestoreConfigurations"], "SP", "a restore has all data, so leave it out"),
     acted(&["DatabaseName"], "C").shown(),
-    // The databases are those of the snapshot.
+    // `DatabaseName` has no effect in a restore: the databases come from the snapshot.
     moot(&["DatabaseName"], "S"),
     refused(&["EnableGlobalWriteForwarding"], "CM", "send writes to the global writer endpoint"),
     refused(&["EnableInternetAccessGateway", "WithExpressConfiguration"], SETS, "clients connect through the region's gateways, so leave it out"),

@@ -23,7 +23,7 @@ pub(super) const ROWS: &[Row] = &[
     acted(&["AvailabilityZone"], "CRSP"),
     number("BackupRetentionPeriod", "CMSPO", 0, 35).or("1").inherited().called("backup retention period"),
     only("BackupTarget", "CRSP", &["region"], "backups go to the region's archive").shown(),
-    // No certificate is replaced, so no restart is needed.
+    // This flag has no effect: no certificate is replaced, so no restart is needed.
     moot(&["CertificateRotationRestart"], "M"),
     refused(&["CustomIamInstanceProfile"], "CRSP", "RDS Custom is not offered, so leave it out"),
     text("DBCapacityReservationIdentifier", "CMRSPA").recorded(),
@@ -41,7 +41,7 @@ pub(super) const ROWS: &[Row] = &[
     refused(&["DedicatedLogVolume"], SETS, "the log is on the node's disk, so leave it out").shown(),
     recorded(&["DetachFromDBCapacityReservation"], "Z"),
     refused(&["DisableDomain", "DomainDnsIps", "DomainFqdn"], SETS, "directories are not offered, so use passwords or IAM authentication"),
-    // These parameters only qualify refused ones, or request the only supported state.
+    // These parameters have no effect: they only qualify unsupported parameters, or request the only supported state.
     moot(&["DomainAuthSecretArn", "DomainOu", "ResumeFullAutomationModeMinutes", "UseDefaultProcessorFeatures"], SETS),
     refused(&["EnableCustomerOwnedIp"], SETS, "Outposts are not offered, so leave it out").shown_as("CustomerOwnedIpEnabled"),
     acted(&["ForceFailover"], "B"),

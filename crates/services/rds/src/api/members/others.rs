@@ -21,7 +21,7 @@ pub static OTHERS: [Table; 14] = [
         acted(&["SourceDBClusterSnapshotIdentifier", "TargetDBClusterSnapshotIdentifier"], "y"),
         acted(&["CopyTags"], "Yy"), acted(&["Tags"], "CYcy"), acted(&["SnapshotType"], "Ll"), acted(PAGE, "Ll"),
         recorded(&["AttributeName", "ValuesToAdd", "ValuesToRemove"], "Aa"),
-        // There is one account: it has all snapshots, and the option group of each.
+        // These parameters have no effect: there is only one account, which owns all snapshots and their option groups.
         moot(&["IncludePublic", "IncludeShared"], "Ll"), moot(&["CopyOptionGroup", "TagSpecifications"], "Y"),
         // The source's ARN names its region, and the link between regions authenticates the request.
         acted(&["KmsKeyId"], "Yy"), moot(&["PreSignedUrl", "SourceRegion"], "Yy"),
@@ -111,7 +111,7 @@ pub static OTHERS: [Table; 14] = [
             "TargetDBInstanceClass", "TargetDBParameterGroupName", "TargetEngineVersion",
         ], "C"),
         recorded(&["TargetIops", "TargetStorageType"], "C"),
-        // There is one layout of storage.
+        // This parameter has no effect: there is only one storage layout.
         moot(&["UpgradeTargetStorageConfig"], "C"),
         refused(&["TargetResourceConfigurations", "TargetStorageThroughput"], "C", "modify the green side once it is available"),
     ]]),
@@ -150,7 +150,7 @@ pub static OTHERS: [Table; 14] = [
         acted(&["SourceType"], "Ee"), acted(&["Duration", "EndTime", "EventCategories", "SourceIdentifier", "StartTime"], "E"),
         acted(&["ResourceIdentifier"], "Ww"), acted(&["ApplyAction", "OptInType"], "w"),
         acted(&["Engine", "EngineVersion"], "VO"), acted(&["DBParameterGroupFamily", "DefaultOnly"], "V"),
-        // No version is deprecated, and these lists are Oracle's and SQL Server's.
+        // These flags have no effect: no version is deprecated, and only Oracle and SQL Server list character sets and time zones.
         moot(&["IncludeAll", "ListSupportedCharacterSets", "ListSupportedTimezones"], "V"),
         acted(&["AvailabilityZoneGroup", "DBInstanceClass", "LicenseModel", "Vpc"], "O"),
         acted(&["CertificateIdentifier"], "A"),

@@ -1,4 +1,4 @@
-//! The parameters that the hosts' engines have. The first request that needs those of a version has a node find them.
+//! The parameters that the hosts' engines support. The first request that needs those of a version asks a node to describe them.
 
 use std::time::Duration;
 
@@ -7,10 +7,11 @@ use quorate_control::{Txn, retry};
 use crate::api::{Context, RdsError, Result};
 use crate::model::{EngineInquiry, EngineParameters, EngineVersion};
 
-/// How long a request waits for a node. Clients wait longer, and then ask again.
+/// How long a request waits for a node to describe an engine's parameters. Clients' timeouts are longer, and they retry.
 const WAIT: Duration = Duration::from_secs(20);
 
-/// The engine parameters of each version. Without `can_ask`, uses the lists that nodes of earlier releases publish.
+/// The engine parameters of each version. If `can_ask` is false, no node is asked, and the lists that earlier releases' nodes
+/// publish are used.
 pub(super) async fn parameters_of(
     context: &Context<'_>,
     versions: &[EngineVersion],
@@ -66,7 +67,7 @@ async fn find_or_ask(
     let Some(why) = &inquiry.record.failure else {
         return Ok(None);
     };
-    // Remove the failed inquiry, so that the next request starts a new one.
+    // Remove the failed request to describe the engine's parameters, so that the next API call starts a new one.
     context.commit(Txn::new().remove(&inquiry)).await?;
     Err(RdsError::InsufficientCapacity(format!(
         "The parameters of {} {} are not known. {why}",

@@ -37,7 +37,7 @@ impl<G: GroupKind> FoundGroup<G> {
         }
     }
 
-    /// Refuses the group for a version of another family.
+    /// Refuses this parameter group if its family does not fit the engine version.
     pub(crate) async fn for_version(
         self,
         context: &Context<'_>,

@@ -15,7 +15,7 @@ pub(crate) trait GroupKind: Record {
     const LIST: &'static str;
     /// The field that names a group, in requests and answers.
     const NAME: &'static str;
-    /// The field with its ARN.
+    /// The name of the response field that has a parameter group's ARN.
     const ARN: &'static str;
     /// The resource type in this kind of group's ARNs.
     const IN_ARN: &'static str;

@@ -22,9 +22,9 @@ const PARAMETERS_MAX: usize = 20;
 enum SettingsEdit<'a> {
     /// Sets these parameters.
     Set(Vec<Params<'a>>),
-    /// Unsets these.
+    /// Unsets these parameters.
     Unset(Vec<Params<'a>>),
-    /// Unsets all.
+    /// Unsets all parameters of the group.
     Clear,
 }
 
@@ -102,7 +102,7 @@ fn setting(specs: &FamilySpecs, params: &Params<'_>) -> Result<(String, Paramete
         ))
     })?;
     let ignored = specs.validate(&name, value)?;
-    // No restart is needed for a value that no engine gets.
+    // No restart is needed for a value that is only stored, and never passed to an engine.
     let is_passed = ignored
         .as_ref()
         .is_none_or(|ignored| ignored.instead.is_some());

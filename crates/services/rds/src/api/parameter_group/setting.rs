@@ -10,7 +10,8 @@ use crate::offerings::{PRELOAD_LIBRARIES, Rule, is_aws_name, major_of};
 
 /// The number of replication connections that Quorate reserves for its own followers.
 const REPLICATION_LINKS_MIN: u32 = 25;
-/// The variables of a session that `init_connect` may set. Followers run it too, and have no privileges for more.
+/// The session variables that `init_connect` may set. Replicas' connections run `init_connect` too, and lack the privileges for
+/// anything else.
 const SESSION_VARIABLES: [&str; 9] = [
     "autocommit",
     "character_set_client",
@@ -24,7 +25,7 @@ const SESSION_VARIABLES: [&str; 9] = [
 ];
 
 impl FamilySpecs {
-    /// The parameter that a request may name; none for one that only AWS has.
+    /// The specification of an engine parameter that a request may modify; none for a parameter that only AWS has.
     pub(super) fn modifiable(&self, name: &str) -> Result<Option<&ParameterSpec>> {
         let Some(spec) = self.find(name) else {
             return match self.can_ignore && is_aws_name(self.program(), name) {
@@ -54,7 +55,7 @@ impl FamilySpecs {
             Rule::Pinned(pinned, _) if value::is_same(pinned, value) => None,
             Rule::Pinned(pinned, why) => ignored(&format!("it stays {pinned}, because {why}")),
             Rule::Recorded(why) => ignored(why),
-            // This is AWS's default value, which describes the behaviour without the parameter.
+            // `{TrueIfReplica}` is AWS's default for `read_only`. It is ignored, because replicas are read-only anyway.
             _ if name == "read_only" && value == "{TrueIfReplica}" => {
                 ignored("replicas are read-only without it")
             }
@@ -127,7 +128,7 @@ impl FamilySpecs {
 
 /// Whether statements do nothing but give constants to [`SESSION_VARIABLES`].
 fn sets_only_the_session(statements: &str) -> bool {
-    // Every second piece is a text in quotes.
+    // Splitting at quotes alternates between unquoted and quoted text. Keep only the unquoted parts.
     let outside: Vec<&str> = statements.split('\'').step_by(2).collect();
     let outside = outside
         .join(" text ")

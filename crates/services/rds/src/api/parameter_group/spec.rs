@@ -20,7 +20,7 @@ pub(super) const PRELOAD_PARAMETERS: [&str; 2] =
 
 /// The parameters of a family.
 pub(super) struct FamilySpecs {
-    /// The newest version of the family.
+    /// The newest installed engine version of this parameter group family.
     pub(super) version: String,
     /// The parameters' specifications, by lower-case name.
     pub(super) specs: BTreeMap<String, ParameterSpec>,
@@ -89,7 +89,8 @@ impl FamilySpecs {
         self.specs.get(name).or_else(other)
     }
 
-    /// How an engine parameter is treated. A free-text parameter is refused unless a rule explicitly allows it.
+    /// Whether an engine parameter is passed on, ignored or refused. A free-text parameter is refused unless a rule explicitly
+    /// allows it.
     pub(super) fn rule(&self, spec: &ParameterSpec) -> Rule {
         match rule_of(self.program(), &spec.name.to_ascii_lowercase()) {
             Some(rule @ (Rule::Owned(_) | Rule::Recorded(_) | Rule::Pinned(..))) => rule,
@@ -133,7 +134,7 @@ fn widen(spec: &mut ParameterSpec, other: ParameterSpec) {
     }
 }
 
-/// Gives a parameter the values that the service allows, where they are not the engine's.
+/// Restricts or widens a parameter's allowed values to those of RDS, where they differ from the engine's.
 fn adjust(program: Program, name: &str, spec: &mut ParameterSpec) {
     let (words, is_list) = match rule_of(program, name) {
         Some(Rule::Words(words, is_list)) => (words.to_vec(), is_list),

@@ -43,8 +43,8 @@ pub(crate) fn member_status(
     )
 }
 
-/// Reads a parameter group; none for a default group. One that cannot be read has another digest than the engine's, so it is not
-/// shown as in sync.
+/// Reads a parameter group; none for a default group or an unreadable one. An unreadable group then yields another digest than the
+/// engine's, so it is not shown as in sync.
 fn group<G: Record>(context: &Context<'_>, name: &str) -> Option<G> {
     let read = context.catalog().view().read::<G>(name);
     let read = read.inspect_err(

@@ -53,8 +53,8 @@ impl Facts {
         }
     }
 
-    /// The condition keys that the request implies. Engine, name and encryption come from the resource or its source, where there
-    /// is one.
+    /// The IAM condition keys that the request implies. Engine, name and encryption come from the resource or its source, if one
+    /// exists.
     pub(super) fn asked(context: &Context<'_>, known: Option<Facts>) -> Result<Facts> {
         let action = context.request.action;
         let params = &context.params;

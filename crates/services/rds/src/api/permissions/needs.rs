@@ -60,7 +60,8 @@ pub(crate) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
             .iter()
             .any(|(used, _)| matches!(used, Use::Source(_) | Use::Backups))
     {
-        // This read brings the catalog view up to date, so the handler finds no resource that is missing here.
+        // This read brings the catalog view up to date. Otherwise the handler could find a resource that this permission check has
+        // missed.
         context.read::<Instance>("").await?;
     }
     let mut gathered = Gathered {
@@ -212,7 +213,8 @@ impl Gathered<'_> {
         Ok(())
     }
 
-    /// Request parameters for which earlier releases required no permission. A Deny on their resources holds all the same.
+    /// Adds Deny-only checks for request parameters that needed no permission in earlier releases. No Allow is required, but a Deny
+    /// on their resources applies.
     async fn add_deny_only(&mut self) -> Result<()> {
         let params = &self.context.params;
         let first = self.own.len();
@@ -339,8 +341,8 @@ impl Gathered<'_> {
         Ok(())
     }
 
-    /// Adds the checks on a blue/green deployment's sides. A switchover renames both sides, and `DeleteTarget` deletes the green
-    /// one. A Deny of these steps holds.
+    /// Adds Deny checks on a blue/green deployment's two databases. A switchover renames both, and `DeleteTarget` deletes the green
+    /// one. A Deny of these implied actions refuses the request.
     async fn add_sides(&mut self) -> Result<()> {
         let context = self.context;
         let (of_instance, of_cluster, changes_blue) = match self.action {

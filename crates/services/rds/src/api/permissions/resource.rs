@@ -1,4 +1,5 @@
-//! A resource that holds data, as policies see it. The local catalog view is enough, so nodes can answer other regions.
+//! An instance, cluster or snapshot, as IAM policies see it. The local catalog view suffices, so nodes can answer other regions'
+//! lookups.
 
 use quorate_base::{Arn, RegionName};
 use quorate_control::{CatalogError, View};
@@ -99,7 +100,7 @@ impl Resource {
 pub(super) struct Backups {
     /// The last part of the backups' ARN.
     pub(super) own: String,
-    /// The kind and name of their source, which may be deleted.
+    /// The kind and name of the backups' source instance or cluster, which may be deleted.
     pub(super) source: (Kind, String),
     /// The region that the backups were replicated from, if any.
     pub(super) region: Option<RegionName>,

@@ -93,7 +93,7 @@ impl Kind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Use {
     Plain(Kind),
-    /// Its data is restored, copied or replicated.
+    /// The named resource's data is restored, copied or replicated.
     Source(Kind),
     /// The resource is created as a side effect, which needs permission for this other action.
     Creates(Kind, Op),
@@ -125,7 +125,8 @@ pub(super) const OF_INSTANCES: &[&str] = &[
     m::SnapshotIdentifier,
 ];
 
-/// The groups and roles of an action that gives an instance or a cluster its settings. Other actions have none.
+/// The authorization rule for the groups and IAM roles that an action's settings can name. It is empty for actions that set no
+/// settings.
 pub(super) fn settings(action: Op) -> Rule<Use> {
     let mut rule = match action {
         Op::CreateDBInstance

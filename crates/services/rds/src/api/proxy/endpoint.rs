@@ -1,4 +1,4 @@
-//! A proxy's further endpoints. Their names are unique in a region.
+//! A DB proxy's additional endpoints. Their names are unique in a region.
 
 use quorate_control::{Stored, retry};
 use quorate_wire::page::PageRequest;

@@ -64,13 +64,13 @@ pub(crate) async fn deregister(context: &Context<'_>) -> Reply {
         }
         proxy.group.database = None;
         store::write(context, Some(&stored), Some((&stored.id, &proxy))).await?;
-        // SDKs require the result element, which is left out when it is empty. They ignore this element.
+        // Return a dummy child element: SDKs require the result element, which is omitted when it is empty. They ignore the child.
         Ok(vec![Element::new("DBProxyTargets")])
     })
     .await
 }
 
-/// `DescribeDBProxyTargets`. A cluster's members fit the smallest page.
+/// `DescribeDBProxyTargets`. It needs no pagination, because all members of a cluster fit into the smallest page.
 pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     PageRequest::read(&context.params)?;
     Ok(vec![Element::new("Targets").with_all(targets(
@@ -79,7 +79,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     )?)])
 }
 
-/// The request's database, and whether it is a cluster.
+/// The identifier of the instance or cluster that the request names as a proxy target, and whether it is a cluster.
 fn named(context: &Context<'_>) -> Result<(String, bool)> {
     let [instances, clusters] = ["DBInstanceIdentifiers", "DBClusterIdentifiers"]
         .map(|name| context.params.list(name, "member"));

@@ -17,7 +17,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
                 "Only manual snapshots may be deleted.",
             )));
         }
-        // Deleting a copy that is on its way cancels it.
+        // Deleting a cross-region snapshot copy that is still in transit cancels it.
         let arrives =
             stored.record.status == SnapshotStatus::Creating && stored.record.copied_from.is_some();
         if stored.record.status != SnapshotStatus::Failed && !arrives {

@@ -56,7 +56,7 @@ pub(crate) fn require_available(stored: &Stored<Snapshot>) -> Result<()> {
 /// Checks an identifier for a new snapshot: its form, and that it is free.
 pub(super) async fn free_id(context: &Context<'_>, parameter: &str, text: &str) -> Result<String> {
     let name = identifier::snapshot_id(parameter, text)?;
-    // Snapshots of all DB clusters share their names.
+    // Snapshots of Aurora clusters and of Multi-AZ DB clusters share one namespace.
     let is_taken = context.of_cluster && context.read::<ClusterSnapshot>(&name).await?.is_some();
     let id = context.record_id(name.clone());
     if is_taken || context.read::<Snapshot>(&id).await?.is_some() {

@@ -48,7 +48,8 @@ pub(crate) async fn restore(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// As [`settings`], with the upgrade that follows the restore if snapshot or request have a later major version.
+/// The settings of a restored instance. Also returns the upgrade to run after the restore, if the snapshot or the request has a
+/// later major version.
 async fn upgraded_settings(
     context: &Context<'_>,
     snapshot: &Snapshot,
@@ -83,7 +84,7 @@ async fn upgraded_settings(
     Ok((settings, Some(upgrade)))
 }
 
-/// The settings of what is restored with what the request overrides.
+/// The settings of a restored instance: its source's, with the request's overrides.
 pub(super) async fn settings(context: &Context<'_>, source: &Settings) -> Result<Settings> {
     let params = &context.params;
     if let Some(engine) = params.text("Engine").filter(|e| *e != source.engine) {

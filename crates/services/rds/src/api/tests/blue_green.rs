@@ -28,7 +28,7 @@ fn owner() -> ResourceOwner {
 }
 
 impl Scene {
-    /// Both sides run, and the green one is promoted.
+    /// A blue/green deployment at this stage, in which both sides run and the green side is promoted.
     async fn at(stage: Stage) -> Scene {
         let world = World::new().await;
         world

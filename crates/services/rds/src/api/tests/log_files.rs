@@ -1,4 +1,4 @@
-//! Log files: what is told of them, and pages of their text.
+//! Tests of listing log files and downloading them page by page.
 
 use std::fs;
 use std::path::PathBuf;

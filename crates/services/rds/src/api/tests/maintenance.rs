@@ -1,4 +1,4 @@
-//! Newer minor versions: offered, asked for, called off.
+//! Tests of pending minor version upgrades: listing, opting in and opting out.
 
 use super::world::World;
 

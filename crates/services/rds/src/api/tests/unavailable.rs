@@ -1,4 +1,4 @@
-//! Answers while the catalog, or the region's nodes, are not there.
+//! Tests of the responses while the catalog or the region's nodes are unavailable.
 
 use std::sync::Arc;
 

@@ -16,11 +16,11 @@ use crate::clusters::model::{Attempt, ClusterRestore, ClusterTrials};
 pub struct ClusterBackup {
     /// The current or last archiving attempt.
     pub archiver: Option<Attempt>,
-    /// Stretches of the log, oldest first. Between two of them something is missing.
+    /// The gapless stretches of archived log, oldest first. There is a gap between any two.
     pub chains: Vec<LogChain>,
     /// Archive folders that are no longer needed, and await deletion.
     pub going: BTreeSet<String>,
-    /// Its trial restores.
+    /// The trial restores that verify this backup.
     #[serde(default, skip_serializing_if = "ClusterTrials::is_none")]
     pub trials: ClusterTrials,
     /// The backup of a volume that was lost, until the present volume has one.
@@ -33,9 +33,9 @@ pub struct ClusterBackup {
 pub struct FormerBackup {
     /// The point in time to which the cluster was recovered.
     pub at: UnixMillis,
-    /// The restore to that point in time.
+    /// The plan of the restore to the point in time that the cluster was recovered to.
     pub restore: ClusterRestore,
-    /// The folders of its log.
+    /// The archive folders of the lost volume's log.
     pub folders: BTreeSet<String>,
 }
 

@@ -25,8 +25,8 @@ use crate::clusters::model::{
 use crate::model::Access;
 use crate::model::{Desired, KeyLock, Status, Tag};
 
-/// A placeholder for a restored engine's master password, until its writer applies the record's. The source's password may
-/// differ, if it was being changed at the time.
+/// A placeholder for the fingerprint of a restored cluster's master password, until its writer applies the password in the record.
+/// The restored password may differ, if the source was changing it at the time.
 pub const CREDENTIALS_OF_SOURCE: &str = "of the source";
 
 /// A DB cluster. Id in the catalog: the DB cluster identifier, in lower case.
@@ -45,11 +45,11 @@ pub struct Cluster {
     pub pending: PendingClusterChanges,
     /// The operation that the user last requested, until it is carried out.
     pub order: Option<ClusterOrder>,
-    /// Whether engines should run, be stopped, or be gone.
+    /// Whether the cluster's engines should be running, stopped or deleted.
     pub desired: Desired,
     /// `Status`.
     pub status: ClusterStatus,
-    /// Why the cluster does not do what it should, where there is more to say than the status.
+    /// An explanation of the cluster's problem, if its status alone does not tell.
     pub status_detail: Option<String>,
     /// The ports of its endpoints.
     pub endpoints: ClusterEndpoints,
@@ -65,13 +65,13 @@ pub struct Cluster {
     pub writer: Option<String>,
     /// The epoch at which the writer's agent last reported that its engine accepts writes.
     pub serving: Option<Epoch>,
-    /// The first protection group that has fewer than a write quorum of segments on nodes that are alive, as the controller sees
-    /// it. No writer is chosen meanwhile, and readers keep serving from their views of the volume.
+    /// The first protection group that lacks a write quorum of segments on live nodes, as the controller sees it. No writer is
+    /// chosen meanwhile, and readers keep serving from their snapshots of the volume.
     #[serde(default)]
     pub unwritable: Option<GroupIndex>,
     /// The change of writer under way, from decision to the first report of the new writer.
     pub failover: Option<ClusterFailover>,
-    /// Whether the volume holds an engine's files (`mkfs`, `initdb`, roles).
+    /// Whether the volume has been initialized with an engine's files (`mkfs`, `initdb`, roles).
     pub created: bool,
     /// `CloneGroupId`, which a cluster shares with its clones once it has any.
     #[serde(default)]
@@ -83,34 +83,35 @@ pub struct Cluster {
     /// meanwhile.
     #[serde(default)]
     pub restore: Option<ClusterRestore>,
-    /// The snapshot of a DB instance whose files its first writer puts into the volume; none once it has.
+    /// The DB instance snapshot whose files the cluster's first writer copies into the volume; none once that is done.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instance_snapshot: Option<String>,
     /// Fingerprint of the master verifier that the engine was last given (`PasswordVerifier::fingerprint`).
     pub credentials_applied: Option<String>,
-    /// When the writer last logged a nondeterministic statement. Readers that started earlier need a newer view of the volume.
+    /// When the writer last logged a nondeterministic statement. Readers that started earlier must switch to a newer snapshot of
+    /// the volume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unrepeatable_at: Option<UnixMillis>,
     /// Upgrades to other major versions.
     #[serde(default, skip_serializing_if = "ClusterUpgrades::is_none")]
     pub upgrades: ClusterUpgrades,
-    /// Set while its KMS key keeps it stopped.
+    /// Set while the cluster is stopped because its KMS key is not enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_lock: Option<KeyLock>,
-    /// The restriction of its clients around a switchover.
+    /// How far clients are restricted during a blue/green deployment or a switchover.
     #[serde(default, skip_serializing_if = "Access::is_open")]
     pub access: Access,
     /// The cluster's membership in a global cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub global: Option<Membership>,
-    /// Its `resource_id` before a global cluster gave it a new volume.
+    /// The cluster's original `resource_id`, if a global cluster has since rebuilt it on a new volume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_resource_id: Option<String>,
     /// The DB instances of the cluster, by DB instance identifier.
     pub members: BTreeMap<String, ClusterMember>,
 }
 
-/// Where a cluster's endpoints are, each for the life of the endpoint.
+/// The addresses of a cluster's endpoints. Each lasts for the life of its endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterEndpoints {
     /// The address of the cluster endpoint, which leads to the writer.
@@ -136,9 +137,9 @@ pub enum ClusterOrder {
 /// The cluster or DB instance whose log a replica cluster's writer applies to its own volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicationSource {
-    /// Its identifier, when the replica was asked for; its ARN if it is a DB instance, or in another region.
+    /// The source's identifier when the replica was requested. It is an ARN if the source is a DB instance, or in another region.
     pub id: String,
-    /// Its `resource_id`.
+    /// The replication source's `resource_id`.
     pub resource_id: String,
     /// Whether the replica is being promoted: its writer takes writes from its next start on.
     pub promoted: bool,
@@ -147,11 +148,11 @@ pub struct ReplicationSource {
 /// A change of writer under way.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterFailover {
-    /// The member that wrote before; the new writer itself when it was placed anew or restarted.
+    /// The previous writer. It is the new writer itself if that was restarted or moved to another node.
     pub from: String,
     /// The failover's reason, as its event states it.
     pub reason: String,
-    /// When it was decided.
+    /// When the failover was decided.
     pub started_at: UnixMillis,
 }
 
@@ -162,7 +163,8 @@ impl Cluster {
         KeyLock::status(self.key_lock, self.status.as_str())
     }
 
-    /// The cluster with the version that it is being restored into. Tools read that, and pass it on to `CreateDBInstance`.
+    /// The cluster's record with the engine version that it is being restored into. Tools read that version, and pass it to
+    /// `CreateDBInstance`.
     #[must_use]
     pub fn as_restored(&self) -> Cluster {
         let mut cluster = self.clone();
@@ -173,13 +175,13 @@ impl Cluster {
         cluster
     }
 
-    /// Has all engines stop.
+    /// Requests that all of the cluster's engines stop.
     pub(crate) fn stop(&mut self) {
         (self.desired, self.status) = (Desired::Stopped, ClusterStatus::Stopping);
         self.set_members(Status::Stopping);
     }
 
-    /// Has all engines start.
+    /// Requests that all of the cluster's engines start.
     pub(crate) fn start(&mut self) {
         (self.desired, self.status) = (Desired::Running, ClusterStatus::Starting);
         self.set_members(Status::Starting);
@@ -219,7 +221,7 @@ impl Cluster {
         self.first_resource_id.as_ref().unwrap_or(&self.resource_id)
     }
 
-    /// Whether it receives the log of its global cluster's primary.
+    /// Whether this cluster is a secondary that receives the log of its global cluster's primary.
     pub fn is_connected_secondary(&self) -> bool {
         self.writer_runs() && self.global.as_ref().is_some_and(|own| own.is_streaming)
     }
@@ -247,7 +249,7 @@ impl Cluster {
         self.serving == Some(self.epoch)
     }
 
-    /// Whether the writer accepts connections, and its node is not silent.
+    /// Whether the writer accepts connections, and its node is responsive.
     #[must_use]
     pub fn writer_runs(&self) -> bool {
         self.is_serving() && self.writer_member().is_some_and(|member| self.runs(member))
@@ -267,7 +269,7 @@ impl Cluster {
         Some(&source.resource_id)
     }
 
-    /// Whether this is a replica whose first snapshot is still on its way from another region.
+    /// Whether this is a replica cluster whose initial snapshot is still in transit from another region.
     #[must_use]
     pub fn awaits_seed(&self) -> bool {
         let from = self.restore.as_ref().map(|restore| &restore.from);
@@ -278,7 +280,8 @@ impl Cluster {
             )
     }
 
-    /// Whether the volume holds restored or cloned files that no writer of this cluster has adopted yet.
+    /// Whether the volume holds restored or cloned files that still have the source's master password. That ends when this
+    /// cluster's writer applies its own.
     #[must_use]
     pub fn holds_files_of_source(&self) -> bool {
         self.credentials_applied.as_deref() == Some(CREDENTIALS_OF_SOURCE)

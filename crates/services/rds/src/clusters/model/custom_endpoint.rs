@@ -53,12 +53,12 @@ impl CustomEndpointKind {
 pub enum CustomEndpointMembers {
     /// These members alone.
     Static(BTreeSet<String>),
-    /// All members but these; later ones included.
+    /// All members of the cluster except these, including members added later.
     AllBut(BTreeSet<String>),
 }
 
 impl CustomEndpointMembers {
-    /// Whether a member is among them.
+    /// Whether this static or exclusion list lets the endpoint route to `member`.
     #[must_use]
     pub fn contains(&self, member: &str) -> bool {
         match self {
@@ -67,7 +67,7 @@ impl CustomEndpointMembers {
         }
     }
 
-    /// The names that the user listed.
+    /// The DB instance identifiers that the user listed, as static or as excluded members.
     #[must_use]
     pub fn names(&self) -> &BTreeSet<String> {
         match self {
@@ -75,7 +75,7 @@ impl CustomEndpointMembers {
         }
     }
 
-    /// The names that the user listed.
+    /// The DB instance identifiers that the user listed, as static or as excluded members.
     pub fn names_mut(&mut self) -> &mut BTreeSet<String> {
         match self {
             CustomEndpointMembers::Static(names) | CustomEndpointMembers::AllBut(names) => names,

@@ -1,4 +1,4 @@
-//! A cluster of another region that this one follows.
+//! The record of another region's cluster that a replica cluster in this region replicates from.
 
 use serde::{Deserialize, Serialize};
 

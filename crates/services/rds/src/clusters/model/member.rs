@@ -13,7 +13,7 @@ use crate::model::{MemberState, ParametersApplied, Recorded, Status, Tag};
 /// One DB instance of a cluster. The cluster's record says whether it is the writer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterMember {
-    /// `DbiResourceId`, as in `db-ABCDEFGHIJKLMNOPQRSTUVWXYZ`; the agent's name for what it has of this member.
+    /// `DbiResourceId`, as in `db-ABCDEFGHIJKLMNOPQRSTUVWXYZ`. The agent keeps this member's local state under it.
     pub resource_id: String,
     /// When CreateDBInstance was answered.
     pub created_at: UnixMillis,
@@ -35,20 +35,20 @@ pub struct ClusterMember {
     pub copy_tags_to_snapshot: bool,
     /// Changes that were accepted and are not in force.
     pub pending: PendingMemberChanges,
-    /// Whether its engine should run (while the cluster's should) or be gone.
+    /// Whether the member should be deleted, or should run whenever its cluster runs.
     pub desired: MemberDesired,
-    /// The user's last one-off order, until the member's agent has carried it out.
+    /// The user's last one-off request, such as a reboot, until the member's agent has carried it out.
     pub order: Option<MemberOrder>,
     /// `DBInstanceStatus`.
     pub status: Status,
-    /// Where it runs; none until the controller has placed it.
+    /// The node on which the member runs; none until the controller has placed it.
     pub node: Option<NodeId>,
-    /// Its lifecycle state. Set to `Building` by the controller when its node falls silent or the epoch changes; the agent says
-    /// `Running` again.
+    /// The member's lifecycle state. The controller sets `Building` when the node stops responding or the epoch changes; the agent
+    /// sets `Running` again.
     pub state: MemberState,
     /// Where its engine listens, chosen by its node.
     pub address: Option<SocketAddr>,
-    /// The cluster's epoch at which its engine runs: as writer, or over a view of that epoch's volume.
+    /// The cluster epoch at which the member's engine runs: as the writer, or as a reader of that epoch's volume.
     pub following: Option<Epoch>,
     /// Incremented to make the node discard the member's local state and rebuild it.
     pub incarnation: u32,
@@ -67,7 +67,7 @@ pub struct ClusterMember {
     /// Set while a serverless member is paused or resumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pause: Option<Pause>,
-    /// Where a reader's former engine listens while it finishes its sessions.
+    /// The address of a reader's previous engine process, while that drains its sessions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub draining: Option<SocketAddr>,
 }
@@ -75,7 +75,7 @@ pub struct ClusterMember {
 /// Changes of a member that were accepted and are not in force (`PendingModifiedValues`).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingMemberChanges {
-    /// Whether the controller carries them out at once rather than in the maintenance window.
+    /// Whether the controller applies the pending changes at once rather than in the maintenance window.
     pub apply_now: bool,
     /// `DBInstanceClass`.
     pub class: Option<String>,
@@ -94,9 +94,9 @@ impl PendingMemberChanges {
 /// Whether a cluster's member should exist or be deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberDesired {
-    /// Its engine runs while the cluster's engines should.
+    /// The member's engine runs whenever its cluster is meant to run.
     Running,
-    /// `DeleteDBInstance`: its engine ends, its node forgets it, then the cluster does.
+    /// `DeleteDBInstance`: the member's engine stops, its node removes its state, and then it is removed from the cluster's record.
     Deleted,
 }
 
@@ -108,7 +108,7 @@ pub enum MemberOrder {
 }
 
 impl ClusterMember {
-    /// A new member with this one's settings and endpoint.
+    /// A replacement for this member, with the same settings and endpoint, a new resource id, and no node yet.
     pub(crate) fn unplaced(&self, now: UnixMillis) -> ClusterMember {
         ClusterMember {
             resource_id: crate::model::resource_id("db"),

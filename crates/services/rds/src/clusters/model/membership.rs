@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 pub struct Membership {
     /// The global cluster's resource id.
     pub global: String,
-    /// Its identifier.
+    /// The global cluster's identifier.
     pub name: String,
-    /// The history of writes that this cluster's volume belongs to. Each failover starts a new one.
+    /// The history of writes that this cluster's volume belongs to. Each failover of the global cluster starts a new history.
     pub history: Lineage,
     /// A lower bound on when this cluster's volume was copied from the primary.
     pub copied_at: UnixMillis,
@@ -22,7 +22,7 @@ pub struct Membership {
     pub endpoint: EndpointAddress,
     /// The global writer endpoint's targets while the primary is in another region.
     pub primary: Vec<SocketAddr>,
-    /// Set while the writer must neither take writes nor follow.
+    /// Set while the cluster's writer must neither take writes nor replicate from the primary.
     pub demotion: Option<Demotion>,
     /// Whether the writer receives the primary's log.
     pub is_streaming: bool,
@@ -33,13 +33,13 @@ pub struct Membership {
 /// Names a history of writes by the creation or failover that began it. A later one supersedes an earlier one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Lineage {
-    /// When it began.
+    /// When this history of writes began, at the global cluster's creation or at a failover.
     pub since: UnixMillis,
     /// The region in which this history of writes began.
     pub region: RegionName,
 }
 
-/// How far a writer is demoted.
+/// The progress of demoting a global cluster's primary writer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Demotion {
     /// The demotion is requested, but the writer may still take writes.
@@ -57,7 +57,7 @@ pub struct Rebuild {
     pub source: RegionName,
     /// The primary cluster's history of writes, identified by the creation or failover that began it.
     pub history: Lineage,
-    /// When it began.
+    /// When the rebuild began.
     pub since: UnixMillis,
     /// The snapshot that must preserve the old volume before it is replaced.
     pub snapshot: Option<String>,

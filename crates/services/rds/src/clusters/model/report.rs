@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::Epoch;
 use quorate_volume::protocol::{GroupIndex, Lsn, MembershipEpoch, VolumeEpoch};
 
-/// How a report's detail begins when the volume takes no writes.
+/// The prefix of a status report's `detail` when the volume accepts no writes.
 pub const STORAGE_DETAIL: &str = "storage: ";
 
 /// The status detail of a volume with a protection group that lacks a write quorum.
@@ -21,16 +21,16 @@ pub struct AuroraMemberReport {
     pub engine: AuroraEngineState,
     /// The cluster's epoch at which the mount and the engine run.
     pub epoch: Epoch,
-    /// For the writer: that mount or engine ended, and that this node does not open the volume at `epoch` again. The
-    /// controller answers with another writer, or with the next epoch.
+    /// For the writer: whether its mount or engine has exited, and its node will not reopen the volume at `epoch`. The controller
+    /// then chooses another writer, or raises the epoch.
     pub gave_up: bool,
     /// For a reader: how far its view of the volume is behind the writer, in milliseconds; none when unknown.
     pub lag_ms: Option<u64>,
-    /// Whether it is serverless, and has had no connection for long enough to pause.
+    /// Whether the member is serverless, and has had no connection for long enough to pause.
     #[serde(default)]
     pub is_idle: bool,
-    /// A sentence about the current activity or fault. A writer's sentence that begins with [`STORAGE_DETAIL`] goes to the
-    /// cluster's detail: such a sentence must not change while the condition lasts.
+    /// A sentence about the member's current activity or fault. If a writer's sentence begins with [`STORAGE_DETAIL`], it becomes
+    /// the cluster's status detail. Such a sentence must not change while the condition lasts.
     pub detail: Option<String>,
 }
 
@@ -44,7 +44,7 @@ pub enum AuroraEngineState {
     Mounting,
     /// Mounted; the engine starts or replays its log.
     Starting,
-    /// Answers queries over a view of the volume.
+    /// The engine runs as a reader, on a snapshot of the volume.
     Reading,
     /// Accepts writes.
     Writing,
@@ -70,16 +70,16 @@ pub struct SegmentReport {
     pub membership: MembershipEpoch,
     /// The segment complete LSN, up to which the segment has every record of its group.
     pub scl: Lsn,
-    /// Bytes of its pages and of records that are not in pages yet, without the pages that it shares with the segment that it
-    /// was forked from.
+    /// The bytes of the segment's pages and of its log records not yet applied to pages. Pages shared with the segment that it was
+    /// cloned from are excluded.
     #[serde(default)]
     pub bytes: u64,
-    /// Whether it keeps no pages, because another segment on its node does.
+    /// Whether the segment keeps only log, because another segment of its group on the same node keeps the pages.
     #[serde(default)]
     pub log_only: bool,
     /// The segment's health.
     pub health: SegmentHealth,
-    /// How far a copy from its peers has come, while one is made.
+    /// The progress of copying this segment from its peers, while that runs.
     pub repair: Option<Progress>,
 }
 
@@ -87,11 +87,11 @@ pub struct SegmentReport {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SegmentHealth {
-    /// Holds what it acknowledged and serves it; it may count in every quorum.
+    /// The segment holds and serves all that it acknowledged, so it may count in every quorum.
     Sound,
-    /// Takes its first copy from its peers, and does not count yet.
+    /// The segment is being filled from its peers for the first time, and does not count in quorums yet.
     Filling,
-    /// Lost something to damage and takes it from its peers again.
+    /// The segment has lost data to corruption, and is fetching it again from its peers.
     Repairing,
     /// The segment was created on its node but is gone. A copy with a new number must replace it.
     Lost,
@@ -109,7 +109,7 @@ pub struct Progress {
 /// The writer's report on the volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriterReport {
-    /// The epoch at which it writes.
+    /// The volume epoch at which the writer writes.
     pub epoch: VolumeEpoch,
     /// The volume complete LSN, up to which the log has no gaps.
     pub vcl: Lsn,
@@ -121,10 +121,10 @@ pub struct WriterReport {
     /// The LSN of the last record, acknowledged or not.
     #[serde(default)]
     pub last: Lsn,
-    /// Bytes that records carried since the volume was opened, each counted once.
+    /// The payload bytes of all log records since the volume was opened, each record counted once.
     #[serde(default)]
     pub payload_bytes: u64,
-    /// The records' bytes, counted once for each copy whose node accepted them.
+    /// The log records' bytes, counted once for each segment whose node accepted them.
     #[serde(default)]
     pub sent_bytes: u64,
     /// The report's time, in milliseconds since the writer's mount started. Two reports give a rate.
@@ -133,7 +133,7 @@ pub struct WriterReport {
 }
 
 impl AuroraMemberReport {
-    /// The key under which a node's observations hold the report of this member.
+    /// The key of this member's report among the status reports that its node sends to the catalog's leader.
     #[must_use]
     pub fn key(resource_id: &str) -> String {
         format!("aurora/{resource_id}")
@@ -141,7 +141,7 @@ impl AuroraMemberReport {
 }
 
 impl VolumeReport {
-    /// The key under which a node's observations hold what it knows of this cluster's volume.
+    /// The key of this volume's report among the status reports that a node sends to the catalog's leader.
     #[must_use]
     pub fn key(resource_id: &str) -> String {
         format!("aurora-volume/{resource_id}")

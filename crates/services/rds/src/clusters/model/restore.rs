@@ -11,15 +11,15 @@ use crate::clusters::model::{Attempt, LogRun, SnapshotImage};
 pub struct ClusterRestore {
     /// The source of the data.
     pub from: RestoreSource,
-    /// Whether the source holds an engine's files.
+    /// Whether the restore's source has been initialized with an engine's files.
     pub holds_files: bool,
     /// The source's page size, which the new volume inherits.
     pub page_bytes: u32,
     /// The source's pages per protection group, which the new volume inherits.
     pub pages_per_group: u64,
-    /// When it was asked for.
+    /// When the restore was requested.
     pub asked_at: UnixMillis,
-    /// The present or last attempt.
+    /// The current or last attempt to copy the data into the volume.
     pub attempt: Option<Attempt>,
 }
 
@@ -28,7 +28,7 @@ pub struct ClusterRestore {
 pub enum RestoreSource {
     /// A snapshot.
     Snapshot {
-        /// Its identifier.
+        /// The cluster snapshot's identifier.
         id: String,
         /// The snapshot's image in the archive.
         image: Option<SnapshotImage>,
@@ -37,9 +37,9 @@ pub enum RestoreSource {
     Cluster {
         /// The source cluster's identifier when the restore was requested.
         id: String,
-        /// Its `resource_id`.
+        /// The source cluster's `resource_id`.
         resource_id: String,
-        /// Whether the new volume shares its pages instead of copying them.
+        /// Whether the new volume shares the source's pages (copy-on-write) instead of copying them.
         #[serde(default)]
         shares_pages: bool,
     },
@@ -47,11 +47,11 @@ pub enum RestoreSource {
     Time {
         /// The source cluster's identifier when the restore was requested.
         id: String,
-        /// Its `resource_id`.
+        /// The source cluster's `resource_id`.
         resource_id: String,
         /// The restore's target time.
         to: UnixMillis,
-        /// The automated snapshot that is the base.
+        /// The identifier of the automated snapshot on top of which the log is replayed.
         base: String,
         /// The base snapshot's image in the archive.
         image: SnapshotImage,
@@ -63,7 +63,7 @@ pub enum RestoreSource {
 }
 
 impl ClusterRestore {
-    /// The cluster whose volume is read, by its resource id.
+    /// The resource id of the cluster whose volume this restore reads, if any.
     #[must_use]
     pub fn source_cluster(&self) -> Option<&str> {
         match &self.from {
@@ -72,7 +72,7 @@ impl ClusterRestore {
         }
     }
 
-    /// The snapshot that is read, by its identifier.
+    /// The identifier of the snapshot that this restore reads, if any.
     #[must_use]
     pub fn source_snapshot(&self) -> Option<&str> {
         match &self.from {
@@ -81,7 +81,7 @@ impl ClusterRestore {
         }
     }
 
-    /// The cluster whose automated backups are read, by its resource id.
+    /// The resource id of the cluster whose automated backups this restore reads, if any.
     #[must_use]
     pub fn source_backup(&self) -> Option<&str> {
         match &self.from {

@@ -25,19 +25,19 @@ impl Capacity {
         f64::from(self.0) / 2.0
     }
 
-    /// Its processors.
+    /// The number of CPUs at this serverless capacity.
     #[must_use]
     pub fn cpus(self) -> f64 {
         f64::from(self.0) / 4.0
     }
 
-    /// Its memory.
+    /// The memory at this serverless capacity.
     #[must_use]
     pub fn memory_bytes(self) -> u64 {
         u64::from(self.0) << 30
     }
 
-    /// The part of its memory for the engine's own cache, as with any class.
+    /// The size of the engine's buffer cache at this serverless capacity: the same share of memory as in any class.
     #[must_use]
     pub fn cache_bytes(self) -> u64 {
         self.memory_bytes() / 4
@@ -76,20 +76,20 @@ impl Scaling {
 /// The auto-pause state of a serverless member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Pause {
-    /// The member gets no new connection. Its engine is stopped once the member's state says so.
+    /// The member is paused, or about to be, and gets no new connection. Its engine has stopped once the member's `state` says so.
     Paused,
     /// The member is resuming, and connections wait for it.
     Resuming,
 }
 
 impl ClusterMember {
-    /// Whether it is paused, or about to be.
+    /// Whether this serverless member is paused, or about to be.
     #[must_use]
     pub fn is_paused(&self) -> bool {
         self.pause == Some(Pause::Paused)
     }
 
-    /// Whether it is paused and its engine has stopped.
+    /// Whether this serverless member is paused and its engine has stopped.
     #[must_use]
     pub fn sleeps(&self) -> bool {
         self.is_paused() && self.state == MemberState::Stopped

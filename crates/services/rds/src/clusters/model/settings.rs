@@ -10,12 +10,13 @@ use quorate_control::EndpointAddress;
 use crate::clusters::model::{ClusterUpgrade, Scaling};
 use crate::model::{PasswordVerifier, Recorded};
 
-/// The settings in force (those that wait stand in `PendingClusterChanges`).
+/// A cluster's settings in effect. Pending changes are in `PendingClusterChanges`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterSettings {
     /// `aurora-postgresql` or `aurora-mysql`.
     pub engine: String,
-    /// As in `15.18` or `8.0.mysql_aurora.3.mariadb.10.11.19`; of a program that hosts report.
+    /// The engine version, as in `15.18` or `8.0.mysql_aurora.3.mariadb.10.11.19`. It names a server version that hosts have
+    /// installed.
     pub engine_version: String,
     /// The requested version, if `engine_version` substitutes for it. The API reports this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -32,7 +33,7 @@ pub struct ClusterSettings {
     pub parameter_group: String,
     /// Name of the subnet group.
     pub subnet_group: String,
-    /// `AvailabilityZones` as asked; the region's zones where none were.
+    /// `AvailabilityZones` as requested, or all of the region's zones if the request named none.
     pub zones: Vec<ZoneName>,
     /// `BackupRetentionPeriod`, days.
     pub backup_retention_days: u32,
@@ -58,7 +59,8 @@ pub struct ClusterSettings {
     /// `EnableHttpEndpoint`: whether the Data API serves it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub http_endpoint: bool,
-    /// Whether its engine gets Aurora's defaults that earlier versions lacked. Replicas and restores have their source's.
+    /// Whether the engine gets the Aurora parameter defaults that earlier Quorate releases lacked. Replicas and restores inherit
+    /// this from their source.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_later_defaults: bool,
     /// The capacity range of its serverless members.
@@ -80,7 +82,7 @@ impl ClusterSettings {
 /// Changes that were accepted and are not in force. A port or a password never waits for the maintenance window.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingClusterChanges {
-    /// Whether the controller carries them out at once rather than in the maintenance window.
+    /// Whether the controller applies the pending changes at once rather than in the maintenance window.
     pub apply_now: bool,
     /// `MasterUserPassword`, as a verifier.
     pub master_verifier: Option<PasswordVerifier>,

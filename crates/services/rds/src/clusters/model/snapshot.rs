@@ -31,7 +31,7 @@ pub struct ClusterSnapshot {
     pub cluster_created_at: UnixMillis,
     /// The cluster's settings at the time.
     pub settings: ClusterSettings,
-    /// Whether the cluster's volume held an engine's files: else there is nothing to copy.
+    /// Whether the cluster's volume had been initialized with an engine's files. If not, the snapshot has nothing to copy.
     pub holds_files: bool,
     /// Whether it is an automated snapshot: a base of continuous backup, subject to the cluster's retention.
     #[serde(default)]
@@ -42,13 +42,13 @@ pub struct ClusterSnapshot {
     pub created_at: UnixMillis,
     /// `Status`.
     pub status: SnapshotStatus,
-    /// The present or last attempt at taking it, while it is being taken.
+    /// The current or last attempt to take the snapshot, until it is complete.
     pub attempt: Option<Attempt>,
     /// Its image in the archive.
     pub image: Option<SnapshotImage>,
     /// The ARN of the snapshot that it is a copy of.
     pub copied_from: Option<String>,
-    /// The accounts of the attribute `restore`; recorded as asked.
+    /// The accounts that may restore this snapshot (the `restore` attribute). They are only stored.
     pub restorable_by: BTreeSet<String>,
     /// Tags.
     pub tags: Vec<Tag>,
@@ -67,10 +67,10 @@ pub struct SnapshotImage {
     pub pages_per_group: u64,
     /// Bytes of its pages.
     pub size_bytes: u64,
-    /// The LSN of the pages; none in snapshots that an earlier version took.
+    /// The LSN as of which the snapshot has the pages; none in snapshots taken by an earlier release.
     #[serde(default)]
     pub lsn: Option<Lsn>,
-    /// A time by which the snapshot's LSN was complete.
+    /// A time by which all log up to the snapshot's LSN had been written.
     #[serde(default)]
     pub complete_at: Option<UnixMillis>,
 }
@@ -114,7 +114,7 @@ impl ClusterSnapshot {
         kind(self.automated)
     }
 
-    /// The first word of its event messages.
+    /// The first word of this snapshot's event messages, which says whether it is automated or manual.
     #[must_use]
     pub fn word(&self) -> &'static str {
         word(self.automated)

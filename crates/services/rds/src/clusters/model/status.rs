@@ -16,7 +16,7 @@ pub enum ClusterStatus {
     BackingUp,
     /// A change of settings is being carried out.
     Modifying,
-    /// It gets another major version.
+    /// The cluster is being upgraded to another major version.
     Upgrading,
     /// Another member becomes the writer.
     FailingOver,

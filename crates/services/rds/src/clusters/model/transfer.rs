@@ -1,4 +1,4 @@
-//! The copying of a volume's pages, for a snapshot or for a restore: which node is at it, and how far it is.
+//! An attempt to copy a volume's pages for a snapshot or a restore: its node and its progress.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,11 +8,11 @@ use quorate_base::{Epoch, NodeId, UnixMillis};
 /// that is over never goes on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
-    /// The attempt's number, from 1.
+    /// The sequence number of this attempt to copy the volume, from 1.
     pub number: u32,
-    /// The node whose agent does it.
+    /// The node whose agent copies the volume in this attempt.
     pub node: NodeId,
-    /// When it began, or failed.
+    /// When the attempt to copy the volume began, or failed.
     pub since: UnixMillis,
     /// The epoch at which the agent opens the source volume, if that has no writer. No other attempt gets this epoch.
     pub reading_epoch: Option<Epoch>,
@@ -20,7 +20,7 @@ pub struct Attempt {
     pub filling_epoch: Option<Epoch>,
     /// The id of the agent process that claimed the attempt. A restarted agent has another id, and does not resume the attempt.
     pub run: Option<u64>,
-    /// Why it failed, once it has.
+    /// Why the attempt to copy the volume failed, once it has.
     pub failure: Option<String>,
     /// The percentage of pages copied.
     pub percent: u8,
@@ -29,26 +29,26 @@ pub struct Attempt {
 /// Identifies an attempt to copy a volume's data, and the agent process that owns it. A later attempt may supersede it at any time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RunOf {
-    /// The attempt.
+    /// The sequence number of the attempt to copy the volume.
     pub number: u32,
     /// The id of the agent process, which changes when its node restarts.
     pub run: u64,
 }
 
 impl Attempt {
-    /// Whether an agent is, or should be, running the attempt.
+    /// Whether an agent is running this attempt to copy a volume, or is due to.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.failure.is_none()
     }
 
-    /// Whether the attempt still belongs to this agent process.
+    /// Whether this attempt to copy a volume still belongs to the agent process in `run`.
     #[must_use]
     pub fn is_of(&self, run: RunOf) -> bool {
         self.is_open() && self.number == run.number && self.run == Some(run.run)
     }
 
-    /// The attempt once it has failed.
+    /// This attempt to copy a volume, marked as failed for the reason `why`.
     #[must_use]
     pub fn failed(&self, why: String, now: UnixMillis) -> Attempt {
         Attempt {
@@ -58,7 +58,8 @@ impl Attempt {
         }
     }
 
-    /// The attempt as claimed by the agent process with the id `run`. It is marked as failed if an earlier process had claimed it.
+    /// This attempt to copy a volume, as claimed by the agent process with the id `run`. It is marked as failed if an earlier
+    /// process had claimed it.
     #[must_use]
     pub fn taken_on(&self, run: u64, now: UnixMillis) -> Attempt {
         match self.run {

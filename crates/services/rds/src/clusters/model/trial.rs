@@ -21,7 +21,7 @@ pub struct ClusterTrials {
     pub next_page: PageId,
     /// The newest trial restore that passed.
     pub passed: Option<TrialPass>,
-    /// Why the backup is in doubt. The next trial restore that passes clears it.
+    /// Why the backup may be unusable, according to a trial restore. The next trial restore that passes clears it.
     pub failure: Option<String>,
     /// The `complete_at` of the base snapshot whose trial restore failed last. Only a later snapshot satisfies the backup
     /// schedule.
@@ -31,22 +31,22 @@ pub struct ClusterTrials {
 /// One trial restore of a cluster's backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterTrial {
-    /// The node that runs it.
+    /// The node that runs the trial restore.
     pub node: NodeId,
-    /// When the controller asked for it.
+    /// When the controller requested the trial restore.
     pub began: UnixMillis,
-    /// The identifier of the automated snapshot that it restores.
+    /// The identifier of the automated snapshot that the trial restore starts from.
     pub base: String,
-    /// That snapshot's objects.
+    /// The base snapshot's image in the archive.
     pub image: SnapshotImage,
 }
 
 /// A trial restore whose pages matched the live volume's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrialPass {
-    /// When it ended.
+    /// When the trial restore ended.
     pub at: UnixMillis,
-    /// How long it took.
+    /// How long the trial restore took.
     pub took_ms: u64,
 }
 

@@ -9,11 +9,11 @@ use crate::model::MajorUpgrade;
 /// An upgrade that was asked for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterUpgrade {
-    /// Version, DB cluster parameter group, and how far it is.
+    /// The major upgrade's target version, DB cluster parameter group and stage.
     pub major: MajorUpgrade,
-    /// The DB parameter group of all members from then on; none where they keep theirs.
+    /// The DB parameter group of all members after the upgrade; none if they keep theirs.
     pub member_group: Option<String>,
-    /// Whether it is part of a restore into that version. It then begins with the first DB instance.
+    /// Whether the upgrade is part of a restore into a later version. It then begins once the cluster has its first DB instance.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_of_restore: bool,
 }

@@ -21,16 +21,16 @@ use quorate_volume::protocol::{
 pub struct Volume {
     /// Bytes of a page.
     pub page_bytes: u32,
-    /// Pages of each of the first protection groups.
+    /// The number of pages in each of the volume's initial protection groups.
     pub pages_per_group: u64,
     /// The first protection group that has more pages than the initial ones (`GroupSizes`). Only in format 2.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub larger_from: Option<GroupIndex>,
     /// The groups, by their index. Empty until the controller has placed the first one.
     pub groups: Vec<Group>,
-    /// How many groups there should be: 1 at creation, raised by the writer's agent, never lowered.
+    /// The desired number of protection groups: 1 at creation, raised by the writer's agent, never lowered.
     pub wanted_groups: u32,
-    /// The source from which its first segments are forked; none if they started empty.
+    /// The volume that this one was cloned from; none if its first segments started empty.
     #[serde(default)]
     pub origin: Option<VolumeOrigin>,
 }
@@ -44,16 +44,16 @@ pub struct VolumeOrigin {
     pub vdl: Lsn,
     /// The id of the read view that pins the source's pages until all segments are forked.
     pub view: u64,
-    /// The groups, by their index.
+    /// The source of each of the clone's initial protection groups, by group index.
     pub groups: Vec<OriginGroup>,
 }
 
-/// The source group from which a group's first segments are forked.
+/// The source protection group from which a clone's initial segments are forked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OriginGroup {
     /// The source group's last record at or below the VDL.
     pub tail: Lsn,
-    /// Maps each copy number to that of the source segment from which it is forked.
+    /// Maps each of the clone's segments to the source segment that it is forked from, both by copy number.
     pub copies: BTreeMap<u32, u32>,
 }
 
@@ -62,7 +62,8 @@ pub struct OriginGroup {
 pub struct Group {
     /// The membership epoch: incremented by each change of `sets`, starting at 1.
     pub epoch: MembershipEpoch,
-    /// One set of six, or two while a segment is being replaced: the present one first, the one to come second.
+    /// The protection group's set of six segments. While a segment is being replaced, there are two sets: the current one, then the
+    /// future one.
     pub sets: Vec<Vec<SegmentPlace>>,
     /// The copy number for the next replacement segment.
     pub next_copy: u32,
@@ -82,13 +83,13 @@ pub struct SegmentPlace {
 }
 
 impl Group {
-    /// Every segment of the group, of both sets.
+    /// Every segment of the protection group, including both the outgoing and the incoming one during a replacement.
     #[must_use]
     pub fn segments(&self) -> BTreeSet<&SegmentPlace> {
         self.sets.iter().flatten().collect()
     }
 
-    /// The segment that is on its way in, with the one that it replaces, while there are two sets.
+    /// The incoming segment and the one that it replaces, while a replacement is in progress.
     #[must_use]
     pub fn replacement(&self) -> Option<(&SegmentPlace, &SegmentPlace)> {
         let [present, to_come] = self.sets.as_slice() else {

@@ -10,7 +10,7 @@ use crate::clusters::records::transfer::open_attempt;
 /// A file of a volume's log that was stored.
 pub type ArchivedFile = quorate_backup::ArchivedFile<Lsn>;
 
-/// Applies `change` to the backup's archiving attempt. None if this node does not own the attempt, or nothing changes.
+/// Applies `change` to the record of the cluster's current log archiver. None if this node is not the archiver, or nothing changes.
 #[must_use]
 pub fn archiver_attempt(
     backup: &ClusterBackup,
@@ -59,7 +59,7 @@ pub fn log_ended(backup: &ClusterBackup, run: RunOf, why: &str) -> Option<Cluste
     changed(backup, run, |chains| end_chain(chains, why))
 }
 
-/// Applies `change` to the backup's ranges of archived log. None if another archiver has replaced that of `run`, or nothing
+/// Applies `change` to the backup's ranges of archived log. None if the archiver that `run` identifies was superseded, or nothing
 /// changed.
 fn changed(
     backup: &ClusterBackup,

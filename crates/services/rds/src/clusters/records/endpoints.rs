@@ -23,8 +23,8 @@ pub fn reader_endpoint_id(cluster: &str) -> String {
     format!("rds-cluster-ro:{cluster}")
 }
 
-/// The id of a member's own endpoint: the same as that of a DB instance with this identifier. That of a Multi-AZ DB cluster, by
-/// its id among instances, is the cluster endpoint.
+/// The id of a member's own endpoint, the same as for a standalone DB instance. For a Multi-AZ DB cluster's instance-table id, it
+/// is the cluster endpoint's.
 #[must_use]
 pub fn member_endpoint_id(member: &str) -> String {
     cluster_named(member).map_or_else(|| format!("rds:{member}"), writer_endpoint_id)
@@ -85,7 +85,7 @@ pub(super) struct Route<'c> {
     pub(super) members: Vec<&'c String>,
 }
 
-/// Every route of a cluster, by its endpoint's id.
+/// Every endpoint of a cluster with the members that it should route to, by endpoint id.
 pub(super) fn routes<'c>(id: &str, cluster: &'c Cluster) -> BTreeMap<String, Route<'c>> {
     // A session on a reader that keeps running stays connected when the writer changes.
     let route = |at, writes: bool, members| Route {
@@ -165,7 +165,7 @@ pub fn endpoints(id: &str, cluster: &Cluster) -> BTreeMap<String, Endpoint> {
             .iter()
             .filter(|name| target(cluster, name).is_some());
         draining.extend(serving.filter_map(|name| cluster.members[*name].draining));
-        // Direct connections can only be cut all together, so allow none while a server is draining.
+        // Connections that bypass the gateway's relay can only be cut all at once, so allow none while a server is draining.
         let direct = draining.is_empty();
         Endpoint {
             at,

@@ -10,8 +10,8 @@ use crate::clusters::records::endpoints::routes;
 use crate::clusters::records::{At, member_at, set_state};
 use crate::model::MemberState;
 
-/// Resumes the paused members that are needed, along with the writer and those that pause with it. None if no needed member is
-/// paused.
+/// Resumes the paused members for which `is_needed` holds, along with the writer and the members that pause with it. None if no
+/// needed member is paused.
 #[must_use]
 pub fn resumed(cluster: &Cluster, is_needed: impl Fn(&String) -> bool) -> Option<Cluster> {
     cluster
@@ -27,7 +27,7 @@ pub fn resumed(cluster: &Cluster, is_needed: impl Fn(&String) -> bool) -> Option
     Some(record)
 }
 
-/// As [`resumed`], for a connection that waits at an endpoint.
+/// Resumes the paused members that a connection waiting at `endpoint` needs. None if none of them is paused.
 #[must_use]
 pub fn resumed_for_endpoint(id: &str, cluster: &Cluster, endpoint: &str) -> Option<Cluster> {
     let route = routes(id, cluster).remove(endpoint)?;

@@ -15,7 +15,7 @@ fn at(member: &'static str, node: &'static NodeId, epoch: u64) -> At<'static> {
     }
 }
 
-/// A node that lives as long as the test process: `At` borrows it.
+/// A node id with a static lifetime, so that test values can borrow it.
 fn kept(letter: char) -> &'static NodeId {
     Box::leak(Box::new(node(letter)))
 }

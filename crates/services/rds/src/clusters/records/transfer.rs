@@ -10,7 +10,7 @@ use crate::clusters::model::{
 use crate::model::Desired;
 use crate::model::SnapshotStatus;
 
-/// Applies `change` to the snapshot's current attempt. None if this node does not own the attempt, or nothing changes.
+/// Applies `change` to the current attempt to take this snapshot. None if this node does not own the attempt, or nothing changes.
 #[must_use]
 pub fn snapshot_attempt(
     snapshot: &ClusterSnapshot,
@@ -27,7 +27,7 @@ pub fn snapshot_attempt(
     })
 }
 
-/// Marks a snapshot as taken. None if this agent's attempt was superseded.
+/// Marks a snapshot as taken. None if this agent's attempt to take it was superseded.
 #[must_use]
 pub fn snapshot_taken(
     snapshot: &ClusterSnapshot,

@@ -4,7 +4,8 @@ use std::collections::HashMap;
 
 use super::Rule;
 
-/// Rules with the names that they are for. A name may begin or end with `*`. The first rule for a name holds.
+/// Rules for engine parameters, each with the parameter names that it covers. A name may begin or end with `*`. The first matching
+/// rule wins.
 pub(super) type Table = &'static [(Rule, &'static [&'static str])];
 
 /// An indexed table of parameter rules: controllers and agents ask for each parameter several times a second.

@@ -1,6 +1,7 @@
-//! The parameters that are not simply passed to the engine. All others are: the engine says which it has.
+//! The rules for engine parameters that are not simply passed to the engine. Any other parameter that the engine reports is passed
+//! on.
 //!
-//! A parameter of free text may name a file, a program or a library, also one that a later version adds. So it can be set only if
+//! A free-text parameter may name a file, a program or a library, including one that a later version adds. So it can be set only if
 //! a rule says [`Rule::Open`].
 
 mod lookup;
@@ -18,8 +19,8 @@ pub enum Rule {
     Open,
     /// The parameter is passed to the engine if its value is one of these words, or with `true` a list of them.
     Words(&'static [&'static str], bool),
-    /// The parameter is passed to the engine, also with these bounds or words, which only some engines of its family have. An
-    /// engine that takes another value instead reports that.
+    /// The parameter is passed to the engine. These extra bounds or words are allowed too, although only some engines of the family
+    /// have them. An engine that substitutes another value reports that.
     Also(&'static [&'static str]),
     /// The parameter is accepted, but the engine keeps this fixed value, for this reason.
     Pinned(&'static str, &'static str),

@@ -12,7 +12,7 @@ pub(in crate::offerings) static RULES: LazyLock<Rules> = LazyLock::new(|| Rules:
 
 #[rustfmt::skip]
 const TABLE: Table = &[
-    // Exceptions to the rules below.
+    // These parameters are passed to the engine, although the wildcard rules below would match them.
     (Open, &[
         "binlog_annotate_row_events", "binlog_cache_size", "binlog_commit_wait_*", "binlog_file_cache_size",
         "binlog_group_commit_sync_*", "binlog_row_image", "binlog_row_metadata", "binlog_rows_query_log_events",

@@ -89,13 +89,14 @@ pub(in crate::offerings) const OF_AWS: &[&str] = &[
 /// carry it out in the engine's host-based access rules.
 pub const FORCE_SSL: &str = "rds.force_ssl";
 
-/// The parameter that has the log carry what logical decoding needs. Agents give it to the engine under other names.
+/// The RDS parameter that enables WAL for logical decoding. Agents translate it into PostgreSQL's own parameters.
 pub const LOGICAL_REPLICATION: &str = "rds.logical_replication";
 
-/// The parameter that says whether passwords stored as MD5 log in. Agents carry it out in the host-based access rules.
+/// The RDS parameter that says whether users with MD5 passwords can log in. Agents implement it in the host-based access rules.
 pub const ACCEPTED_PASSWORDS: &str = "rds.accepted_password_auth_method";
 
-/// The parameter that restricts password changes to members of `rds_password`. The master user's module defines it.
+/// The parameter that restricts password changes to members of `rds_password`. Quorate's PostgreSQL extension for the master user
+/// defines it.
 pub const RESTRICTED_PASSWORDS: &str = "rds.restrict_password_commands";
 
 /// The parameter for the role whose privileges pg_partman's worker has. The worker runs SQL that it builds from tables that users

@@ -41,7 +41,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     insert(context, &id, &cluster, with_secret).await
 }
 
-/// Writes a new cluster with its endpoints, and describes it. `begin` creates each attempt's initial transaction.
+/// Writes a new cluster with its endpoints, and describes it. `begin` creates the initial transaction, again for each retry.
 pub(crate) async fn insert<F: Future<Output = Result<Txn>>>(
     context: &Context<'_>,
     id: &str,
@@ -125,7 +125,7 @@ pub(crate) fn intent(
     })
 }
 
-/// Reads and checks everything that a request for a new cluster says.
+/// Reads and validates all settings in a request for a new cluster.
 pub(crate) async fn settings(
     context: &Context<'_>,
     version: Option<&str>,

@@ -13,7 +13,7 @@ use crate::model::{Desired, KeyLock, Status};
 
 const SNAPSHOT: &str = "FinalDBSnapshotIdentifier";
 
-/// `DeleteDBCluster`. A last snapshot is taken when the members are gone; the cluster goes after it.
+/// `DeleteDBCluster`. The final snapshot is taken once the members are deleted, and the cluster is removed after it.
 pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     let params = &context.params;
     let name = params.required("DBClusterIdentifier")?;

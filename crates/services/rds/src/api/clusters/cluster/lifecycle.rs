@@ -49,7 +49,7 @@ pub(crate) async fn failover(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// `StopDBCluster`. Its own answer shows the status from before, as AWS's does.
+/// `StopDBCluster`. As at AWS, the response shows the status from before the call.
 pub(crate) async fn stop(context: &Context<'_>) -> Reply {
     let decide = |stored: &Stored<Cluster>| {
         require_available(stored)?;

@@ -1,4 +1,4 @@
-//! `ModifyDBCluster` with a version of the cluster's own series.
+//! `ModifyDBCluster` with a minor version upgrade.
 
 use crate::api::engines::Engines;
 use crate::api::{Context, RdsError, Result, refused};
@@ -8,7 +8,7 @@ use crate::offerings::{
     ApiEngine, Program, is_downgrade, is_minor_upgrade, matches_version, program_version,
 };
 
-/// The later minor version that a request asks for; none if it names no version, or one that the present version stands for.
+/// The later minor version that a request asks for. None if it names no version, or one for which the current version substitutes.
 pub(super) async fn asked(context: &Context<'_>, cluster: &Cluster) -> Result<Option<String>> {
     let settings = &cluster.settings;
     let current = &settings.engine_version;

@@ -28,7 +28,7 @@ struct ModifyRequest {
     new_id: Option<String>,
     parameter_group: Option<String>,
     engine_version: Option<String>,
-    /// Whether the present engine stands in for the requested version.
+    /// Whether the cluster's current engine version also substitutes for the requested version.
     stands_in: bool,
     upgrade: Option<ClusterUpgrade>,
     minor_version: Option<String>,

@@ -1,4 +1,4 @@
-//! `ModifyDBCluster` with another major version: which one it means, and what comes with it.
+//! `ModifyDBCluster` with a major version upgrade: resolves the target version and its parameter groups.
 
 use quorate_control::{Stored, Txn};
 
@@ -16,7 +16,7 @@ use crate::offerings::{family_of, is_of_other_format};
 
 const MEMBER_GROUP: &str = "DBInstanceParameterGroupName";
 
-/// The upgrade that a request asks for, with the conditions under which it stays possible; none where the major version stays.
+/// The major upgrade that a request asks for, with transaction conditions that keep it valid; none if the major version stays.
 pub(super) async fn asked(
     context: &Context<'_>,
     stored: &Stored<Cluster>,

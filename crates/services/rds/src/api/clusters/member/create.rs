@@ -145,7 +145,7 @@ async fn intent(context: &Context<'_>, cluster: &Stored<Cluster>) -> Result<Clus
         parameters_applied: ParametersApplied::default(),
         pause: None,
         draining: None,
-        // These are placeholders, which the table of request parameters fills in.
+        // These fields are placeholders. The declarative table of request parameters sets them later.
         class: String::new(),
         promotion_tier: 0,
         auto_minor_version_upgrade: false,

@@ -40,7 +40,7 @@ pub(super) struct Found<'f> {
     pub(super) member: &'f ClusterMember,
 }
 
-/// Reads the member that the request names, writes what `decide` makes of it, and describes it.
+/// Reads the cluster member that the request names, applies `decide`, commits the result and describes it.
 pub(super) async fn change(
     context: &Context<'_>,
     decide: impl Fn(&Found<'_>, &mut ClusterMember) -> Result<()> + Sync,

@@ -1,4 +1,4 @@
-//! A member as the `DBInstance` element: the same as any DB instance's, with what it has of its cluster.
+//! A cluster member as the `DBInstance` element: the fields of any DB instance, plus those inherited from its cluster.
 
 use quorate_control::Stored;
 use quorate_wire::xml::Element;
@@ -8,7 +8,7 @@ use crate::api::instance::{Fleet, shape};
 use crate::clusters::model::{Cluster, ClusterMember};
 use crate::model::{Instance, PendingChanges, Recorded, Settings, Topology};
 
-/// AWS tells this size of every member: storage belongs to the cluster.
+/// The `AllocatedStorage` that AWS reports for every Aurora instance, since storage belongs to the cluster.
 const ALLOCATED_STORAGE_GIB: u32 = 1;
 
 /// One member as the API shows it.

@@ -1,4 +1,4 @@
-//! The DB instances of a Multi-AZ DB cluster: they come and go with it.
+//! The DB instances of a Multi-AZ DB cluster, which are created and deleted with the cluster.
 
 use std::collections::BTreeMap;
 
@@ -69,7 +69,7 @@ pub(crate) struct AsInstance<'f> {
     pub(crate) record: Instance,
 }
 
-/// The placed DB instances of a Multi-AZ DB cluster.
+/// The DB instances of a Multi-AZ DB cluster that have been assigned a node.
 pub(crate) fn as_instances(stored: &Stored<Instance>) -> Vec<AsInstance<'_>> {
     let (Some(form), Some(cluster)) = (&stored.record.cluster, cluster_named(&stored.id)) else {
         return Vec::new();
@@ -122,8 +122,7 @@ pub(crate) fn member<'f>(fleet: &'f Fleet, id: &str) -> Option<&'f Stored<Instan
     })
 }
 
-/// Carries out an action on a DB instance that belongs to a Multi-AZ DB cluster; none where it does not. It may be restarted,
-/// and no more.
+/// Handles an action on a DB instance of a Multi-AZ DB cluster; none for any other instance. Only a reboot is allowed.
 pub(crate) async fn on_member(
     action: &str,
     context: &Context<'_>,

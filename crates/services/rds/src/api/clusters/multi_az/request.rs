@@ -1,4 +1,4 @@
-//! Requests for clusters that are about Multi-AZ DB clusters, carried out as those for instances.
+//! Handles cluster actions on Multi-AZ DB clusters, by translating them into instance actions.
 
 use quorate_base::ZoneName;
 use quorate_control::Stored;
@@ -160,7 +160,7 @@ async fn check_new(context: &Context<'_>) -> Result<()> {
     check_free(context, &name.to_ascii_lowercase()).await
 }
 
-/// The request translated into one for an instance, with the further parameters that those need.
+/// Translates a request about a Multi-AZ DB cluster into one about an instance, adding the parameters that instance actions need.
 fn translated(action: &str, params: &Params<'_>) -> Form {
     let mut more = Vec::new();
     if action == "CreateDBCluster" || action.starts_with("Restore") {
@@ -184,7 +184,7 @@ fn translated(action: &str, params: &Params<'_>) -> Form {
     params.in_other_words(word, &more)
 }
 
-/// `FailoverDBCluster`: to the reader that is named, else to the one that commits wait for.
+/// `FailoverDBCluster`: promotes the named reader, or else the synchronous standby.
 async fn fail_over(context: &Context<'_>) -> Reply {
     let target = context.params.text("TargetDBInstanceIdentifier");
     let target = target.map(|name| id_of_kind(context, "db:", name));

@@ -40,7 +40,8 @@ pub(super) async fn restore(context: &Context<'_>, id: &str, tags: Vec<Tag>, arn
         if now.record.resource_id != stored.record.resource_id {
             return Err(RdsError::SnapshotNotFound(arn.to_owned()));
         }
-        // Rewrite the snapshot's record, so that a concurrent deletion conflicts and finds the cluster.
+        // Rewrite the snapshot's record unchanged, so that a concurrent deletion conflicts, retries, and finds the cluster being
+        // restored.
         Ok(Txn::new().replace(&now, &now.record))
     })
     .await
@@ -96,7 +97,7 @@ pub(super) async fn create_replica(
     .await
 }
 
-/// An instance's settings, as a cluster with its data would have had them.
+/// Converts a DB instance's settings into those of an Aurora cluster that starts from its data.
 async fn as_cluster(context: &Context<'_>, source: &Settings) -> Result<ClusterSettings> {
     require_current_nodes(context).await?;
     let engine = match ApiEngine::find(&source.engine) {
@@ -134,7 +135,8 @@ async fn as_cluster(context: &Context<'_>, source: &Settings) -> Result<ClusterS
     })
 }
 
-/// Aurora's version for an instance's: the one that the request means, or else the newest that the same engine program runs.
+/// The Aurora engine version that runs on the same database server version as an instance. If there are several, the requested one,
+/// or else the newest.
 fn version_in(context: &Context<'_>, of_instance: &str) -> String {
     let program = Program::of_version(of_instance);
     let engines = ApiEngine::ALL

@@ -1,4 +1,5 @@
-//! `RestoreDBClusterToPointInTime`: the latest point is a copy of the source's volume, any other one comes out of the archive.
+//! `RestoreDBClusterToPointInTime`. A restore to the latest time copies the source's volume; a restore to any other time reads the
+//! archive.
 
 use quorate_base::UnixMillis;
 use quorate_control::{Stored, Txn};
@@ -35,7 +36,7 @@ pub(crate) async fn restore_to_point_in_time(context: &Context<'_>) -> Reply {
             let restore = of_volume(context, &stored, shares_pages).await?;
             let mut cluster = settings::filled(context, settings, tags, restore)?;
             cluster.clone_group = shares_pages.then(|| stored.record.group_of_clones());
-            // A concurrent deletion of the source waits for the copy, but must not have begun already.
+            // A later deletion of the source cluster waits for this restore's copy. So only check that no deletion has begun yet.
             let held = || async {
                 let now = same(context, &stored).await?;
                 Ok(if shares_pages {

@@ -1,4 +1,4 @@
-//! Replica clusters: `CreateDBCluster` with a source makes one, `PromoteReadReplicaDBCluster` has it stand alone.
+//! Replica clusters: `CreateDBCluster` with a source creates one, and `PromoteReadReplicaDBCluster` makes it standalone.
 
 use std::collections::BTreeMap;
 
@@ -71,7 +71,8 @@ pub(crate) async fn create_replica(context: &Context<'_>, source: &str) -> Reply
     insert(context, &id, &cluster, held).await
 }
 
-/// The replica of a cluster in another region. It begins with a snapshot, which `regions` has taken and brings here.
+/// Builds the records of a replica of another region's cluster. It starts from a snapshot, which the `regions` module requests and
+/// copies here.
 pub(crate) async fn far_replica(
     context: &Context<'_>,
     tags: Vec<Tag>,

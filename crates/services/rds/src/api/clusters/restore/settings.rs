@@ -45,7 +45,8 @@ pub(super) async fn settings(
     Ok(settings)
 }
 
-/// Like [`settings`], but `asked` may be a later version. For a major one, also returns the upgrade to run after the restore.
+/// The settings of a restored cluster, where `asked` may be a later engine version. For a major one, also returns the upgrade to
+/// run after the restore.
 pub(super) async fn upgraded_settings(
     context: &Context<'_>,
     source: &ClusterSettings,

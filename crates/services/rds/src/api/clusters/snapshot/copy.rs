@@ -1,5 +1,5 @@
-//! `CopyDBClusterSnapshot`. Objects in the archive never change, so a copy within a region has those of its source; they go with the last
-//! snapshot that has them.
+//! `CopyDBClusterSnapshot`. Archived objects are immutable, so a copy within a region shares those of its source. They are deleted
+//! with the last snapshot that uses them.
 
 use quorate_base::UnixMillis;
 use quorate_control::{Stored, Txn, retry};

@@ -8,7 +8,7 @@ use crate::api::{Context, RdsError, Reply};
 use crate::clusters::model::{Cluster, ClusterSnapshot, ClusterStatus};
 use crate::model::{Desired, SnapshotStatus};
 
-/// `DeleteDBClusterSnapshot`. Objects and record go soon afterwards.
+/// `DeleteDBClusterSnapshot`. Its archived objects and its record are removed soon afterwards.
 pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     let name = context.params.required("DBClusterSnapshotIdentifier")?;
     retry(|| async {
@@ -39,7 +39,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// Whether a cluster is being filled from a snapshot.
+/// Whether a cluster is being restored from this snapshot.
 fn reads(cluster: &Stored<Cluster>, snapshot: &str) -> bool {
     let restore = cluster.record.restore.as_ref();
     cluster.record.desired == Desired::Running

@@ -1,4 +1,4 @@
-//! Changes, orders, stop and start of clusters and members.
+//! Tests of modifying, rebooting, failing over, stopping and starting clusters and their members.
 
 use super::world::CREATE;
 use crate::api::tests::world::World;

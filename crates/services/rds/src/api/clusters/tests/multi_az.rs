@@ -1,4 +1,4 @@
-//! Multi-AZ DB clusters: what requests write, who is refused, and what the answers say.
+//! Tests of Multi-AZ DB clusters: the records that requests write, the requests that are refused, and the responses.
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
 use quorate_control::Endpoint;
@@ -90,7 +90,7 @@ async fn a_cluster_comes_with_its_instances_endpoints_and_names() {
         .refused("Action=DeleteDBClusterParameterGroup&Version=2014-10-31&DBClusterParameterGroupName=tuned")
         .await;
     assert_eq!(code, "InvalidDBParameterGroupState", "{why}");
-    // An instance may have the same name.
+    // A DB instance may have the same name as a Multi-AZ DB cluster.
     world.available("trio", "").await;
 }
 

@@ -12,7 +12,7 @@ const CREATE: &str = "Action=CreateDBCluster&Engine=aurora-mysql&MasterUsername=
 const MEMBER: &str =
     "Action=CreateDBInstance&DBInstanceClass=db.r6g.large&DBClusterIdentifier=c&Engine=";
 
-/// Adds an engine to so many hosts.
+/// Registers an engine version on the given number of hosts.
 async fn install(world: &World, engine: &str, version: &str, hosts: usize) {
     let all = world.catalog.list::<Host>().await.unwrap();
     for stored in all.into_iter().take(hosts) {

@@ -23,7 +23,7 @@ impl World {
         self.catalog.read(id).await.unwrap().unwrap()
     }
 
-    /// Does what controller and agent would: the snapshot is in the archive.
+    /// Simulates the controller and the agent: marks the snapshot as stored in the archive.
     async fn taken(&self, id: &str) {
         let change = |snapshot: &mut ClusterSnapshot| {
             snapshot.status = SnapshotStatus::Available;

@@ -27,7 +27,7 @@ impl World {
         self.catalog.commit(txn).await.unwrap();
     }
 
-    /// Does what the controller would: the cluster has a volume.
+    /// Simulates the controller: gives the cluster a volume.
     pub(super) async fn with_volume(&self, id: &str) {
         let volume = Volume {
             page_bytes: 8_192,
