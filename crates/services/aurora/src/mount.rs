@@ -27,7 +27,7 @@ pub struct MountSpec {
     pub mountpoint: PathBuf,
     /// The uid and gid that own the file system's root.
     pub owner: (u32, u32),
-    /// The user id that the mount shows in place of the owner's.
+    /// The user id that the mounted file system reports as its files' owner, instead of the stored one.
     pub engine_uid: u32,
     /// Bytes of pages that are kept in memory.
     pub cache_bytes: usize,
@@ -46,16 +46,16 @@ pub enum MountMode {
         /// Whether to discard the volume's content first: none of it was ever acknowledged.
         format: bool,
     },
-    /// The volume is mounted as a view of its current state, with local writes kept in an overlay.
+    /// The volume is mounted as a read snapshot (view) of its current state. The reader's own writes go to a local overlay file.
     Reader {
-        /// Names the view among all of the volume's.
+        /// The id of this read snapshot (view), unique among all of the volume's.
         view: u64,
         /// The overlay file, which holds the reader's local writes.
         overlay: PathBuf,
-        /// Whether there is no writer to catch up from, so that the read view must include all acknowledged writes.
+        /// Whether there is no writer to catch up from, so that the reader's snapshot must include all acknowledged writes.
         alone: bool,
-        /// Whether the mount can switch views and be promoted ([`MountStep`]s). That needs an engine that keeps its files equal
-        /// to the writer's, block by block.
+        /// Whether the reader's mount can switch to newer snapshots of the volume and be promoted ([`MountStep`]s). That needs an
+        /// engine that keeps its files equal to the writer's, block by block.
         follows: bool,
     },
 }
@@ -70,14 +70,14 @@ pub enum MountOrder {
     Step(u64, MountStep),
 }
 
-/// A command that switches a reader's mount to a newer view of the volume, or advances its promotion
+/// A command that switches a reader's mount to a newer snapshot (view) of the volume, or advances its promotion
 /// (`docs/design/aurora-readers.md`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MountStep {
-    /// Open a read view with all that was acknowledged.
+    /// Open a new read snapshot (view) of the volume, with all acknowledged writes.
     OpenView(Layout),
-    /// Switch to the read view that was just opened. The engine must have replayed all of that view's log.
+    /// Switch to the read snapshot (view) that was just opened. The engine must have replayed the log up to that snapshot.
     MoveView,
     /// Open the volume for writing at an epoch that the catalog assigned to this mount, which fences the old writer. The mount
     /// still serves the reader's files.
@@ -86,7 +86,7 @@ pub enum MountStep {
     InheritLog,
     /// Make the promoted reader's files the volume's content. The engine must have replayed all of the log.
     HandOver,
-    /// Serve the files of the volume that was opened for writing, in place of the reader's. No engine runs.
+    /// Serve the files of the volume that was opened for writing, instead of the reader's snapshot. No engine may be running.
     Remount,
 }
 
@@ -109,7 +109,7 @@ pub enum MountNews {
     Done(u64, Result<(), String>),
     /// The mount has ended, and its process exits.
     Ended {
-        /// Why.
+        /// Why the mount ended.
         why: String,
         /// Whether another writer has taken the volume over.
         fenced: bool,

@@ -19,8 +19,8 @@ use quorate_rds::offerings::is_of_other_format;
 use quorate_rds::recovery::{ANY_AGE_DAYS, FORKED, archived_log};
 use quorate_volume::protocol::WRITE_QUORUM;
 
-/// How far a disaster recovery advances a group's membership epoch. The surviving catalog may lack the last changes of a group's
-/// membership, which its segments have seen.
+/// How far a disaster recovery advances a protection group's membership epoch. The surviving catalog may lack the last membership
+/// changes, which the segments have seen.
 const MEMBERSHIP_GAP: u32 = 16;
 
 /// The disaster recovery hook of Aurora's clusters.
@@ -210,10 +210,10 @@ impl Recoverable for Clusters {
     }
 }
 
-/// Replaces just enough lost segments with empty ones that a write quorum needs every survivor.
+/// Replaces just enough lost segments with empty ones that a write quorum needs every surviving segment.
 ///
-/// Four empty segments could form a recovery quorum by themselves, and would find no log. The other lost ones are repaired as
-/// usual, once a writer has filled these.
+/// Four empty segments could form a recovery quorum by themselves, and would find no log. The other lost segments are repaired as
+/// usual, once a writer has filled the new ones.
 fn keep_zone(group: &mut Group, zone: &ZoneName) {
     group.sets.truncate(1);
     let places = group.sets.iter_mut().flatten();

@@ -20,7 +20,7 @@ pub trait Backend: Send + Sync {
     fn commit(&self, txn: Txn) -> Boxed<'_, Result<Outcome, CatalogError>>;
     /// Waits until the local catalog view holds all that was committed before this call.
     fn read_barrier(&self) -> Boxed<'_, Result<(), CatalogError>>;
-    /// The local catalog view: possibly behind, never wrong.
+    /// The local copy of the catalog. It may be stale, but holds only committed state.
     fn view(&self) -> &View;
 }
 

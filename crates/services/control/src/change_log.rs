@@ -44,7 +44,7 @@ impl ChangeLog {
     }
 }
 
-/// Keys of the catalog that were written or removed.
+/// The catalog keys that were written or removed since some revision.
 #[derive(Debug)]
 pub struct ChangedKeys(pub(crate) BTreeSet<String>);
 

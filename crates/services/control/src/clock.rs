@@ -1,4 +1,4 @@
-//! The region's time: nodes compare their clocks with the voters', and one that disagrees goes by the majority.
+//! The region's time. Nodes compare their clocks with the catalog voters', and a node whose clock disagrees adopts the majority's.
 //!
 //! Invariant: a node's time jumps only to a time that a majority of the voters' hosts showed twice in a row.
 
@@ -19,7 +19,8 @@ const CLOCKS: &str = "node.clocks";
 /// The timeout for reading another node's clock. A slower reply is too inexact.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(700);
 const COMPARE_EVERY: Duration = Duration::from_secs(3);
-/// The comparison interval before the first agreement, and between the two comparisons before a jump.
+/// The short interval between clock comparisons. It applies until the region's time is first known, and between the two comparisons
+/// that confirm a jump.
 const COMPARE_SOON: Duration = Duration::from_millis(50);
 
 /// One reading of a node's clocks.
@@ -83,7 +84,8 @@ pub async fn keep_time(
 ) {
     let mut jump_seen = false;
     loop {
-        // Voters of an older release report no time, but they grant a lease.
+        // Holding a lease also ends the wait for the region's time: voters of an older release report no time, but they grant
+        // leases.
         let had_lease = lease.is_held();
         let mut heard = ask_others(&node, &voters, &caller).await;
         let own = Reading::own();
@@ -120,7 +122,7 @@ async fn ask_others(own: &NodeId, voters: &[Voter], caller: &Arc<Caller>) -> Vec
                 .call(&node, address, CLOCKS, &(), ANSWER_TIMEOUT)
                 .await
                 .ok()?;
-            // This process may have been paused while the answer waited.
+            // Discard a late clock reading: this process may have been paused while the answer waited.
             (asked.elapsed() <= ANSWER_TIMEOUT).then_some((reading, asked + asked.elapsed() / 2))
         });
     }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub struct LeaseConfig {
     /// How long a lease lasts, counted from when the node sent the renewal.
     pub lease_ms: u64,
-    /// The extra time that the catalog's leader waits beyond the lease, to allow for clock drift.
+    /// The extra time that the catalog's leader waits beyond a node's lease, to allow for clock drift.
     pub margin_ms: u64,
 }
 

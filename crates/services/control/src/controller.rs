@@ -24,8 +24,8 @@ use crate::view::View;
 /// The most commits in flight: the failovers of a zone do not wait for each other's round trips.
 const COMMITS_AT_ONCE: usize = 16;
 
-/// While all nodes are up and the controller has been idle for `CALM_AFTER`, its full reconcile passes are this many times their
-/// duration apart. So a large region costs little more than a small one.
+/// In a calm region, a controller's full reconcile passes are spaced at this multiple of their duration. So a large region costs
+/// little more than a small one. Calm means that all nodes are up, and the controller has been idle for `CALM_AFTER`.
 const CALM_FACTOR: u32 = 1_000;
 const BUSY_FACTOR: u32 = 20;
 const CALM_AFTER: Duration = Duration::from_secs(3);
@@ -63,7 +63,7 @@ pub trait Controller: Send {
         self.plans(view, roster)
     }
 
-    /// The longest interval until the next pass, if the last one found nothing to do and nothing changes.
+    /// The longest interval until the controller's next reconcile pass, if the last one found nothing to do and nothing changes.
     fn rest(&self) -> Duration;
 
     /// The keys of the catalog, as for [`View::watch`], whose changes wake the controller at once. A controller whose passes are
@@ -73,8 +73,8 @@ pub trait Controller: Send {
     }
 }
 
-/// Takes decisions whenever this node's voter leads the catalog; until the future is dropped.
-/// [`Replica::monitor_sessions`] has to run too.
+/// Runs a controller's reconcile loop whenever this node leads the catalog, until the future is dropped.
+/// [`Replica::monitor_sessions`] must run too.
 pub async fn run_controller(replica: Arc<Replica>, controller: impl Controller) {
     let view = replica.catalog().view().clone();
     let mut wakeup = view.subscribe();
@@ -135,7 +135,7 @@ struct Passes<'a, C> {
     view: View,
     controller: C,
     absence: Absence,
-    /// The catalog view's revision before the last pass.
+    /// The catalog view's revision before the last reconcile pass.
     seen: Revision,
 }
 

@@ -27,7 +27,7 @@ use crate::record::key_of;
 use crate::replica::Replica;
 
 const STAYS: &str = "node.stays";
-/// How long a node holds the long poll open.
+/// How long a node holds open the long poll by which voters detect its exit.
 const STAYS_FOR: Duration = Duration::from_secs(30);
 /// The connect timeout when probing whether a process listens.
 const REFUSAL: Duration = Duration::from_millis(500);
@@ -159,7 +159,7 @@ pub async fn answers(
     answer.is_ok() && matches!(connection, Ok(Ok(_)))
 }
 
-/// Whether the host says that no process listens there.
+/// Whether a TCP connection to `address` is refused, which shows that no process listens there.
 pub async fn refuses(address: SocketAddr) -> bool {
     let connected = timeout(REFUSAL, TcpStream::connect(address)).await;
     matches!(connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused)

@@ -25,9 +25,9 @@ const ADVANCE_EVERY: Duration = Duration::from_secs(2);
 /// A node's counter for detecting a disk rollback. Id in the catalog: the node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskStamp {
-    /// Identifies the disk's timeline: zero at first, and a new random number after each detected rollback.
+    /// Identifies the disk's timeline, as in PostgreSQL: zero at first, and a new random number after each detected rollback.
     pub timeline: u64,
-    /// A counter that only grows within a timeline.
+    /// The disk's write counter, which only grows until a rollback starts a new timeline.
     pub count: u64,
 }
 
@@ -74,7 +74,7 @@ pub struct DiskStamper {
 
 impl DiskStamper {
     /// Detects a disk rollback, by comparing the folder's counter with the catalog's. Call it before any engine starts. After a
-    /// rollback `mark` records which copies are behind; it may be called again for the same one.
+    /// rollback, `mark` records which database copies may have lost commits. It may be called again for the same rollback.
     ///
     /// # Errors
     /// [`StampError`]: call it again.
@@ -108,7 +108,7 @@ impl DiskStamper {
         Ok(stamper)
     }
 
-    /// The disk's timeline, which stays the same while the node runs.
+    /// The id of the disk's timeline, which changes only when a rollback is detected at startup.
     #[must_use]
     pub fn timeline(&self) -> u64 {
         self.stamp.timeline

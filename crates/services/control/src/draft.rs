@@ -15,8 +15,8 @@ use crate::store::Store;
 use crate::txn::{Condition, Txn, Write};
 use crate::view::View;
 
-/// A catalog created from a draft starts at a revision this far above the draft's. So a gateway that saw later revisions of the
-/// lost catalog still accepts it as newer.
+/// A catalog created from an offline copy (draft) starts this many revisions above the copy. So a gateway that saw later revisions
+/// of the lost catalog still accepts it as newer.
 const REVISION_GAP: u64 = 1 << 32;
 
 /// A private copy of the catalog.
@@ -60,7 +60,7 @@ impl Draft {
         machine.snapshot()
     }
 
-    /// Writes a voter's log into an empty folder, for a catalog of `voters` that begins as this draft.
+    /// Bootstraps a new catalog for `voters` from this copy, by writing a voter's Raft log into an empty folder.
     ///
     /// # Errors
     /// Why the folder cannot be written.
@@ -119,7 +119,7 @@ impl Draft {
         Some(json)
     }
 
-    /// Puts back what `take` returned. False if the key is in use.
+    /// Restores a record's JSON, as returned by `take`, under `key`. Returns false if the key is in use.
     pub fn put_back(&mut self, key: &str, json: &str) -> bool {
         let is_free = self.0.get(key).is_none();
         if is_free {
@@ -154,7 +154,8 @@ impl Draft {
         Ok(())
     }
 
-    /// Makes a transaction's writes. Nobody else writes a draft, so its conditions are dropped.
+    /// Applies a transaction's writes to this private copy of the catalog. Its conditions are ignored, since there are no
+    /// concurrent writers.
     pub fn apply(&mut self, mut txn: Txn) {
         txn.conditions.clear();
         self.0.apply(Revision(self.0.revision().0 + 1), &txn);
@@ -165,12 +166,13 @@ impl Draft {
         self.0.retain(|key| !is_of(key, tables));
     }
 
-    /// Removes all records of other tables.
+    /// Removes all records except those of these tables.
     pub fn keep_tables(&mut self, tables: &[&str]) {
         self.0.retain(|key| is_of(key, tables));
     }
 
-    /// The transaction that turns `before` into this draft, on condition that the changed records are still as they were there.
+    /// The transaction that turns the catalog copy `before` into this one. It commits only if the changed records are still as in
+    /// `before`.
     pub fn changes_since(&self, before: &Draft) -> Txn {
         let mut txn = Txn::new();
         for (key, old) in before.0.scan("") {

@@ -1,4 +1,5 @@
-//! The agents' reconcile loop. A node runs one driver for each member (a copy of a database or cache) placed or left over there.
+//! The agents' reconcile loop. A node runs one loop (a driver) for each member, which is a copy of a database or cache that is
+//! placed there or left over.
 //!
 //! A driver polls, executes the next step, and polls again: at once after a step, when something changes, or after an interval.
 
@@ -19,26 +20,26 @@ use crate::view::View;
 /// The polling interval for a member in its desired state.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
-/// The polling interval while waiting for work elsewhere.
+/// The polling interval while a member's next reconcile step waits for work elsewhere.
 const WAIT_EVERY: Duration = Duration::from_millis(250);
 /// The minimum and maximum backoff after a failed step.
 const RETRY_MIN: Duration = Duration::from_millis(100);
 const RETRY_MAX: Duration = Duration::from_secs(5);
 /// The longest interval between scans for databases and caches that are placed on this node, but have no reconcile task yet.
 const GATHER_EVERY: Duration = Duration::from_secs(2);
-/// The retry delay after a failed registration.
+/// The retry delay after a node fails to register its capabilities in the catalog.
 const REGISTER_AGAIN: Duration = Duration::from_millis(300);
 
 /// The result of one reconcile pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress {
-    /// The driver executed a reconcile step, and polls again at once.
+    /// A reconcile step was executed, so the member is polled again at once.
     Done,
     /// The member is in its desired state.
     Steady,
     /// The member is in its desired state, and urgent events wake it. A node with many members polls it less often.
     Idle,
-    /// The member runs no process, so its driver polls again only after a catalog change.
+    /// The member runs no process, so it is polled again only after a catalog change.
     Asleep,
     /// The member's next step waits for something to happen elsewhere.
     Waiting,
@@ -54,7 +55,8 @@ pub trait Driven: Send + 'static {
     /// Polls the member's state, and executes the next step.
     fn poll(&mut self) -> impl Future<Output = Result<Progress, Self::Error>> + Send;
 
-    /// The keys of the catalog, as for [`View::watch`], whose changes cannot wait for the next poll. At least one.
+    /// The catalog keys, as for [`View::watch`], whose changes must wake this member's reconcile loop at once. There is at least
+    /// one.
     fn inputs(&self) -> Vec<String>;
 
     /// Waits for a local event, other than a catalog change, that calls for a poll. `after_failure`: the last step failed, and is
@@ -68,7 +70,7 @@ pub trait Driven: Send + 'static {
     fn end(self) -> impl Future<Output = ()> + Send;
 }
 
-/// Drives a member until it is gone, or until `stop`.
+/// Runs a member's reconcile loop until the member is gone, or until `stop`.
 async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: CancellationToken) {
     let mut counted = None;
     let mut inputs = member.inputs();
@@ -102,7 +104,7 @@ async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: Canc
                 until_tick(UnixMillis::now(), polling.idle_period())
             }
             Ok(Progress::Asleep) => Duration::MAX,
-            // Keep the backoff: a failed step may be waiting before its retry.
+            // Do not reset the retry backoff while waiting: the wait may be a part of retrying a failed step.
             Ok(Progress::Waiting) => WAIT_EVERY,
             Err(e) => {
                 member.failed(e).await;
@@ -127,9 +129,9 @@ async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: Canc
     member.end().await;
 }
 
-/// Drives every member of a node until `stop`, then stops them cleanly. `here` names those that are placed on the node or left
-/// something there; `member` builds the driver for one of them, if it can. `table` is the key prefix of the records that place
-/// members.
+/// Runs a reconcile loop for every member of a node until `stop`, then stops them cleanly. `here` lists the members that are placed
+/// on the node or left something there. `member` builds the state of one, if it can. `table` is the key prefix of the records that
+/// place members.
 pub async fn drive_all<K, D>(
     view: &View,
     polling: &Polling,

@@ -25,8 +25,8 @@ pub struct Endpoint {
     pub protocol: EndpointProtocol,
     /// The list of nodes that clients of a cache cluster get.
     pub cluster: Option<ClusterConfiguration>,
-    /// Whether connections may reach a target without a relay: its server needs no help with cancel requests, and the relay need
-    /// not answer any requests itself.
+    /// Whether connections may bypass the gateway's relay. That needs a server that requires no help with cancel requests, and a
+    /// protocol in which the relay answers nothing itself.
     #[serde(default)]
     pub direct: bool,
     /// Servers that keep the connections that they have, and get no new ones.
@@ -65,7 +65,7 @@ pub enum EndpointProtocol {
 /// The nodes of a cache cluster, as its configuration endpoint reports them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterConfiguration {
-    /// Rises with each change of the nodes.
+    /// The version of the cache cluster's node list, which rises with each change.
     pub version: u64,
     /// Where clients reach each node.
     pub nodes: Vec<SocketAddr>,

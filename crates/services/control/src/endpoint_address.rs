@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "Written", into = "Written")]
 pub struct EndpointAddress {
-    /// None: the gateway's `endpoint_address`, which each gateway has for itself.
+    /// The endpoint's own IP address; none for the shared `endpoint_address`, which each gateway configures for itself.
     pub host: Option<IpAddr>,
     /// The port.
     pub port: u16,
@@ -30,7 +30,7 @@ impl EndpointAddress {
 }
 
 impl From<u16> for EndpointAddress {
-    /// A port of the address that all share.
+    /// The endpoint address with this port on the gateway's shared IP address.
     fn from(port: u16) -> EndpointAddress {
         EndpointAddress { host: None, port }
     }

@@ -5,7 +5,7 @@ use quorate_base::RegionName;
 /// The domains that all names of endpoints lie in.
 pub const NAME_DOMAINS: [&str; 2] = ["rds.internal", "cache.internal"];
 
-/// Our label for the part of AWS's names that identifies the account and the kind of endpoint.
+/// The DNS label that replaces the part of AWS's endpoint names that identifies the account and the kind of endpoint.
 const OWNER: &str = "quorate";
 
 /// Kinds of endpoints: the prefix of their catalog ids, the prefix of the owner label in their names, and their domain.
@@ -37,7 +37,7 @@ pub fn endpoint_name(region: &RegionName, id: &str) -> Option<String> {
     Some(format!("{label}.{before}{OWNER}.{region}.{domain}"))
 }
 
-/// The id that stands for the second name of a Memcached cluster's configuration endpoint. Clients switch auto discovery on
+/// The pseudo endpoint id for the second DNS name of a Memcached cluster's configuration endpoint. Clients switch auto discovery on
 /// when a name contains `.cfg.`. None for an id that is not a cache's main endpoint.
 #[must_use]
 pub fn configuration_alias(id: &str) -> Option<String> {

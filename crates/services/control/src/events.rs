@@ -15,7 +15,7 @@ use crate::view::View;
 
 /// AWS keeps events for fourteen days.
 const KEPT_MS: u64 = 14 * 24 * 3_600 * 1_000;
-/// Most events of a service that are kept, however young.
+/// The most events of one service that are kept, even if they are within the retention period.
 const KEPT_MAX: usize = 5_000;
 /// Most events removed by one transaction.
 const TRIM_BATCH_MAX: usize = 200;
@@ -33,8 +33,7 @@ pub fn event_id(at: UnixMillis) -> String {
     format!("{:013}-{:08x}", at.0, rand::rng().random::<u32>())
 }
 
-/// Removes a service's events that are too old or too many, whenever this node's voter leads the catalog; until the future is
-/// dropped.
+/// Removes a service's events that are too old or too many, whenever this node leads the catalog. Runs until the future is dropped.
 pub async fn forget_old_events<E: Dated>(replica: Arc<Replica>) {
     let view = replica.catalog().view().clone();
     loop {

@@ -1,9 +1,9 @@
-//! A node's health check: it finds faults that renewals do not show, and then withdraws the node.
+//! A node's health check. It finds faults that lease renewals do not reveal, and then withdraws the node from the region.
 //!
-//! A withdrawn node makes no calls. So its session expires and its Raft groups elect other leaders, as for a silent host.
+//! A withdrawn node makes no calls. So its session expires and its Raft groups elect other leaders, as for an unreachable host.
 //!
-//! Invariant: a node withdraws only while the other voters show that the fault is this host's alone. A disk that all
-//! nodes share, or the loss of the other hosts, is no reason.
+//! Invariant: a node withdraws only while the other voters show that the fault is this host's alone. A disk that all nodes share,
+//! or the loss of the other hosts, is no reason.
 
 mod flapping;
 mod packet_loss;
@@ -50,7 +50,7 @@ pub struct HealthCheck {
     loses_packets: AtomicBool,
     standing: Mutex<Standing>,
     round: Duration,
-    /// The start of the write to `file` that has not completed.
+    /// When the health check's test write to `file` began, while it has not completed.
     writing_since: Mutex<Option<Instant>>,
 }
 
@@ -95,10 +95,11 @@ impl HealthCheck {
         Box::pin(async move {
             let on_change = |fault: Option<Fault>| {
                 caller.set_muted(fault.is_some());
-                // Isolation alone does not stop engines: the other hosts may be down, and this node's caches may be the last
-                // copies.
+                // Repeated network isolation alone does not stop this node's engines. The other hosts may be down, and this node's
+                // caches may be the last copies.
                 lease.set_withdrawn(fault.is_some_and(|fault| fault != Fault::IsolatedAgain));
-                // Alert the agents about every peer, because a withdrawn node reaches none of them.
+                // Make the local agents poll quickly, as if every peer had failed: a node that has withdrawn for a fault reaches
+                // none of them.
                 peers
                     .iter()
                     .for_each(|peer| lease.polling().alert(&peer.node));
@@ -188,7 +189,7 @@ impl HealthCheck {
             dial_back
         );
         let (has_connected, standing) = match dialed {
-            // A refusal comes from a live node of an earlier release, which may need this node for its quorum.
+            // A refused RPC comes from a live node of an earlier release, which may need this node for its quorum.
             Err(CallError::Refused { .. }) => (None, Some(Standing::Lapsed)),
             dialed => dialed.ok().unzip(),
         };
@@ -210,7 +211,8 @@ impl HealthCheck {
         }
     }
 
-    /// Whether the peer has a local fault; none without an answer, which a node of an earlier release never gives.
+    /// Sends an echo request, and returns whether the peer reports a fault of its own host. None without an answer; a node of an
+    /// earlier release never gives one.
     async fn echo(&self, caller: &Caller, peer: &Voter, payload: &'static [u8]) -> Option<bool> {
         let payload = Bytes::from_static(payload);
         let answer =

@@ -1,7 +1,7 @@
-//! A node's own session: renewed with the catalog's leader, and what may be done on the strength of it.
+//! A node's own session with the catalog's leader, and the lease that lets the node act.
 //!
-//! Invariant: the lease ends, by the node's clock, `lease_ms` after the *sending* of the newest renewal that
-//! was answered and whose revision the node's view has reached. The leader's idea of it ends later.
+//! Invariant: by the node's clock, the lease ends `lease_ms` after the *sending* of the newest valid renewal. A renewal is valid
+//! once it was answered and the node's catalog view has reached its revision. The leader considers the lease expired only later.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -57,7 +57,7 @@ impl Lease {
         self.shared.until.subscribe()
     }
 
-    /// How the agents that act on this lease poll their members.
+    /// The polling rates and failure alerts shared by the agents that act on this lease.
     #[must_use]
     pub fn polling(&self) -> &Polling {
         &self.shared.polling
@@ -109,7 +109,7 @@ impl Lease {
         self.observe(&key, sentence.map(String::into_bytes));
     }
 
-    /// The observations that the next renewal reports.
+    /// The node's status reports, which the next lease renewal sends to the catalog's leader.
     ///
     /// # Panics
     /// When a holder of the lock has panicked.

@@ -1,4 +1,4 @@
-//! Nodes that are to leave the region.
+//! Nodes that are being decommissioned.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +24,7 @@ impl Record for Leaving {
 }
 
 impl Leaving {
-    /// The nodes that are to leave.
+    /// The nodes that are being decommissioned.
     ///
     /// # Errors
     /// When a record cannot be read.

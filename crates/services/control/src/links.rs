@@ -27,7 +27,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 pub struct Link {
     /// The secret token with which this region authenticates to the other. None once that region was declared lost.
     pub token: Option<String>,
-    /// Whether this region's calls fail. The other region's calls are answered all the same.
+    /// Whether a cut is injected on the link, so that this region's calls to the other fail. The other region's calls are still
+    /// answered.
     pub is_cut: bool,
     /// The latency injected into this region's requests and replies.
     pub delay_ms: u64,
@@ -198,7 +199,7 @@ impl Links {
         });
     }
 
-    /// Answers `wait_until_seen` on a node.
+    /// Registers the node's RPC handler that returns once its catalog view has reached a revision, for `wait_until_seen`.
     pub fn route(&self, router: &mut Router) {
         let view = self.view.clone();
         router.on(SEEN, move |_, revision: Revision| {

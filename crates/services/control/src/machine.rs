@@ -23,7 +23,7 @@ pub(crate) struct CatalogMachine {
     recent: Mutex<Recent>,
 }
 
-/// The newest changes, and the revision above which they are complete.
+/// The catalog's most recent changes, kept for watchers, and the revision above which none is missing.
 #[derive(Default)]
 struct Recent {
     complete_above: Revision,
@@ -41,7 +41,8 @@ impl CatalogMachine {
         let revision = self.view.revision();
         let recent = self.recent.lock().expect("no holder of the lock panics");
         if since < recent.complete_above {
-            // `apply` locks the catalog view first and `recent` second, so holding on to it here could deadlock.
+            // Release the lock on recent changes before reading the catalog view. `apply` locks them in the opposite order, so
+            // holding it could deadlock.
             drop(recent);
             return WatchAnswer::Whole(self.view.snapshot());
         }

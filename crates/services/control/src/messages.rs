@@ -26,9 +26,9 @@ pub(crate) const URGENT: &str = "urgent";
 pub(crate) enum FromLeader<T> {
     /// The leader's answer.
     Answer(T),
-    /// This voter does not lead; the one named may.
+    /// This voter is not the catalog's leader. The named voter may be.
     Elsewhere(Option<Voter>),
-    /// This voter may lead, but no quorum answered.
+    /// This voter may be the catalog's leader, but no quorum answered.
     NoQuorum(String),
 }
 
@@ -48,8 +48,8 @@ pub(crate) enum WatchAnswer {
     Whole(Store),
 }
 
-/// A node's observations of its engines, by a key that the service chose. Opaque to `control`. `Bytes` are written as a `Vec<u8>`
-/// is, and read at once, not byte by byte.
+/// A node's status reports on its engines, by a key that the service chose. They are opaque to this crate. `Bytes` serializes like
+/// a `Vec<u8>`, but is read in one piece, not byte by byte.
 pub type Observations = BTreeMap<String, Bytes>;
 
 /// Renews a node's session.
@@ -57,7 +57,7 @@ pub type Observations = BTreeMap<String, Bytes>;
 pub(crate) struct RenewQuestion {
     /// The node that renews: it must be the caller.
     pub(crate) node: NodeId,
-    /// All of the node's current observations.
+    /// All of the node's current status reports.
     pub(crate) observed: Observations,
 }
 
@@ -66,13 +66,13 @@ pub(crate) struct RenewQuestion {
 pub struct Session {
     /// The node.
     pub node: NodeId,
-    /// Whether its lease may still be in force.
+    /// Whether the node's lease may still be in force.
     pub alive: bool,
-    /// Milliseconds since its process was seen to have ended; none where it was not, or renewed after that.
+    /// Milliseconds since the node's process was seen to exit; none if it was not, or the node has renewed its session since.
     pub ended_ms: Option<u64>,
     /// Milliseconds since the last renewal; none when this leader has not heard of it.
     pub silent_ms: Option<u64>,
-    /// The observations from the node's last renewal.
+    /// The status reports from the node's last session renewal.
     pub observed: Observations,
 }
 
@@ -94,12 +94,12 @@ impl Session {
     }
 }
 
-/// The leader's sessions.
+/// The sessions of all nodes, as the catalog's leader sees them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sessions {
     /// The leader that sent this reply.
     pub leader: NodeId,
-    /// Its term.
+    /// The leader's Raft term.
     pub term: u64,
     /// Every registered node.
     pub sessions: Vec<Session>,

@@ -15,7 +15,7 @@ use crate::view::View;
 #[derive(Debug, Clone)]
 pub struct Mirror<R> {
     records: BTreeMap<String, Arc<Stored<R>>>,
-    /// Ids by [`Record::index_keys`].
+    /// The secondary index: record ids by each of their [`Record::index_keys`].
     index: BTreeMap<String, BTreeSet<String>>,
     /// A lower bound on the catalog view's revision at the last refresh; none before the first.
     seen: Option<Revision>,
@@ -42,7 +42,7 @@ impl<R: Record> Mirror<R> {
         Ok(has_changed)
     }
 
-    /// As [`Mirror::refresh`]. `on_change` gets the old and the new version of each record that changed.
+    /// Updates this cached table from the catalog view. `on_change` gets the old and the new version of each record that changed.
     ///
     /// # Errors
     /// As [`Mirror::refresh`].

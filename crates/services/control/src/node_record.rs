@@ -25,7 +25,7 @@ pub struct NodeRecord {
     /// Whether the node must encrypt the files of encrypted resources, and cannot.
     #[serde(default)]
     pub refuses_encrypted: bool,
-    /// The newest format of volumes' records that it reads; 0 from a program that knows only the first.
+    /// The newest format of Aurora volumes' records that the node reads; 0 from a release that knows only the first.
     #[serde(default)]
     pub volume_format: u32,
     /// Whether the node reads encrypted objects of the archive.

@@ -1,7 +1,7 @@
-//! How often a node polls what is idle.
+//! How often a node polls its idle engines.
 //!
-//! Waking up costs more than a poll itself. So polls share their ticks, and a node with many engines polls seldom. Alerts about other
-//! nodes keep failovers as quick as on a small one.
+//! Waking up costs more than a poll itself. So polls are aligned to shared ticks, and a node with many engines polls seldom. Alerts
+//! about other nodes' failures keep failovers as quick as on a node with few engines.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -30,13 +30,13 @@ pub(crate) fn until_tick(now: UnixMillis, period: Duration) -> Duration {
 /// The polling rates and node failure alerts that all agents of a node share. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct Polling {
-    /// Counts the node's members: each member's driver holds one receiver.
+    /// Counts the node's database and cache copies: the reconcile loop of each holds one receiver.
     members: watch::Sender<()>,
     alerts: watch::Sender<BTreeMap<NodeId, Instant>>,
 }
 
 impl Polling {
-    /// Counts a member until the result is dropped.
+    /// Counts one database or cache copy on this node, until the returned receiver is dropped.
     pub(crate) fn count_member(&self) -> watch::Receiver<()> {
         self.members.subscribe()
     }
@@ -45,7 +45,7 @@ impl Polling {
         self.members.receiver_count()
     }
 
-    /// Whether the node has so many members that their routine work adds up.
+    /// Whether the node has so many database and cache copies that idle ones should be polled less often.
     #[must_use]
     pub fn is_crowded(&self) -> bool {
         self.members() > FEW_MEMBERS

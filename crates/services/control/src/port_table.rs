@@ -20,7 +20,7 @@ use crate::view::View;
 /// endpoint, whose own record says which address it holds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PortClaim {
-    /// The endpoint's id.
+    /// The id of the endpoint that last claimed this address.
     pub endpoint: String,
 }
 
@@ -50,7 +50,8 @@ impl PortTable {
     /// # Errors
     /// The catalog cannot be read.
     pub fn seen(view: &View) -> Result<PortTable, CatalogError> {
-        // Read the claims first: an endpoint created after that has a newer claim.
+        // Read the port claims before the endpoints: an endpoint created in between has a newer claim, so a stale table's write
+        // conflicts.
         Ok(PortTable {
             claims: view.table()?,
             endpoints: view.table()?,
@@ -83,7 +84,7 @@ mod tests {
     use super::*;
     use crate::endpoint::EndpointProtocol;
 
-    /// A transaction that makes an endpoint with this port, as whoever saw this table would write it.
+    /// A transaction that creates an endpoint with this port, based on the possibly stale `table`.
     fn endpoint(table: &PortTable, id: &str, port: u16) -> Option<Txn> {
         let endpoint = Endpoint {
             at: port.into(),
@@ -110,7 +111,7 @@ mod tests {
         catalog.commit(other).await.unwrap();
         let seen = PortTable::seen(catalog.view()).unwrap();
         assert!(endpoint(&seen, "rds:two", 5432).is_none());
-        // Free again once its endpoint is gone.
+        // The port is free again once its endpoint is deleted.
         let gone = Txn::new().discard::<Endpoint>("rds:one");
         catalog.commit(gone).await.unwrap();
         let seen = PortTable::read(&catalog).await.unwrap();

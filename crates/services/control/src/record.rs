@@ -14,7 +14,8 @@ use crate::error::CatalogError;
 
 /// A kind of record that a service owns.
 pub trait Record: Serialize + DeserializeOwned + Clone + Send + Sync + 'static {
-    /// The first part of the key, as in `rds/instance`. No id may contain a character below `/`.
+    /// The table's name, which is the first part of its records' keys, as in `rds/instance`. No id may contain a character below
+    /// `/`.
     const TABLE: &'static str;
     /// The version that this build writes.
     const VERSION: u32;
@@ -36,7 +37,7 @@ pub trait Record: Serialize + DeserializeOwned + Clone + Send + Sync + 'static {
 pub struct Stored<R> {
     /// Id within the record's table.
     pub id: String,
-    /// The change that wrote this version; the condition of a replacement.
+    /// The revision that wrote this version of the record. A replacement is conditional on it.
     pub revision: Revision,
     /// The record.
     pub record: R,

@@ -18,28 +18,28 @@ pub trait Recoverable: Sync {
     /// The kind of its resources, as in `instance`.
     fn kind(&self) -> &'static str;
 
-    /// The tables that do not come back from the archive: those about hosts and their disks, and events.
+    /// The service's catalog tables that disaster recovery does not restore: those about hosts and their disks, and events.
     fn local_tables(&self) -> &'static [&'static str];
 
-    /// The tables that describe the archive's objects. They are archived unencrypted.
+    /// The service's catalog tables that describe its backups in the archive. They are archived unencrypted.
     fn backup_tables(&self) -> &'static [&'static str];
 
-    /// Removes from the backup tables those secrets that the archived objects themselves do not contain.
+    /// Removes secrets from the catalog tables that are archived unencrypted, unless the backups' own objects contain them anyway.
     fn redact(&self, _backups: &mut Draft) -> Result<(), CatalogError> {
         Ok(())
     }
 
-    /// Removes from the backup tables those secrets that otherwise appear only in encrypted objects.
+    /// Removes from the catalog tables that are archived unencrypted those secrets that otherwise appear only in encrypted objects.
     fn redact_encrypted(&self, _backups: &mut Draft) -> Result<(), CatalogError> {
         Ok(())
     }
 
-    /// Whether a new object is known to belong to a resource without encryption. All others are encrypted.
+    /// Whether a new archive object is known to belong to an unencrypted resource. All other objects are encrypted.
     fn is_unencrypted(&self, _catalog: &View, _object: &str) -> Result<bool, CatalogError> {
         Ok(false)
     }
 
-    /// Lists the backups that the backup tables describe.
+    /// Lists the service's backups that a catalog copy describes.
     fn archived(&self, backups: &Draft) -> Result<Vec<Archived>, CatalogError>;
 
     /// The names of the archive objects that a backup's manifest lists, or why the manifest cannot be read.
@@ -55,14 +55,14 @@ pub trait Recoverable: Sync {
         catalog: &mut Draft,
     ) -> Result<Option<String>, CatalogError>;
 
-    /// Ends all backups that are being written, because the original region may still continue them. New ones begin by
-    /// themselves.
+    /// Ends all backups that are being written, in a catalog that resumes from an earlier state. The original region may still
+    /// continue them. New ones begin automatically.
     fn fork(&self, catalog: &mut Draft, now: UnixMillis) -> Result<(), CatalogError>;
 
-    /// Withdraws the parts of an unfinished backup or archived log that need the `missing` objects. New backups begin
+    /// Withdraws the parts of an unfinished backup or archived log that need the `missing` archive objects. New backups begin
     /// automatically.
     ///
-    /// Returns the key of the backup's record, if that is now of no use and is to be set aside.
+    /// Returns the key of the backup's record, if the whole backup is now unusable and must be hidden from users.
     fn lose(
         &self,
         catalog: &mut Draft,
@@ -106,7 +106,7 @@ pub struct Archived {
     pub earliest: UnixMillis,
     /// The latest restorable time.
     pub latest: UnixMillis,
-    /// The id of its record.
+    /// The catalog id of the backup's record.
     pub id: String,
     /// Whether the backup is of an encrypted resource.
     pub encrypted: bool,
@@ -140,7 +140,7 @@ impl Archived {
 /// The recovery plan for one resource after a disaster.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Fate {
-    /// The id of its record.
+    /// The catalog id of the resource's record.
     pub id: String,
     /// The point in time of the resource's backup, if it is restored from one.
     pub as_of: Option<UnixMillis>,
@@ -152,7 +152,7 @@ pub struct Fate {
 }
 
 impl Fate {
-    /// The source of a resource that had no backup.
+    /// The description of the data source for a recovered resource that had no backup.
     pub const EMPTY: &'static str = "EMPTY: it has no backup";
 
     /// The recovery plan for a resource that needs no backup, or has none.
@@ -181,7 +181,8 @@ pub enum Comeback {
     Failed(Option<String>),
 }
 
-/// The nodes of a restored region. No controller decides until all have started, or the first one would get every copy.
+/// The nodes of a restored region that must start before any controller runs. Otherwise the first node would get every database
+/// copy.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct AwaitedNodes(pub BTreeSet<NodeId>);
 

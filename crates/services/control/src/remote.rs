@@ -1,7 +1,6 @@
-//! The catalog in a process that does not vote: a gateway, or a further node of a zone.
+//! The catalog client of a process that is not a voter: a gateway, or an additional node of a zone.
 //!
-//! It watches every voter at once and takes whichever reports a change first: so a voter that is stopped or cut off holds nothing
-//! up.
+//! It watches every voter at once, and takes whichever reports a change first. So a stopped or partitioned voter delays nothing.
 
 use std::sync::Arc;
 use std::time::Duration;

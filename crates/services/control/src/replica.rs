@@ -28,7 +28,8 @@ use crate::store::Outcome;
 use crate::txn::Txn;
 use crate::view::View;
 
-/// The leader's term, and for each node whether it is alive and a value that changes with each of its urgent reports.
+/// The leader's state that controllers must react to at once: its term, and each node's liveness and a marker that changes with
+/// each of its urgent reports.
 #[derive(Clone, PartialEq)]
 pub(crate) struct UrgentState {
     term: u64,
@@ -92,7 +93,7 @@ impl Replica {
         })
     }
 
-    /// Forms the group, if it is not formed yet. Call it once the node answers calls.
+    /// Bootstraps the catalog's Raft group, if it is not formed yet. Call it once the node answers RPCs.
     ///
     /// # Errors
     /// `Unavailable` when storage failed.
@@ -161,7 +162,8 @@ impl Replica {
         }
     }
 
-    /// The sessions as this voter sees them, not confirmed: a decision on them must be a conditional commit.
+    /// The nodes' sessions as this voter sees them, without a quorum's confirmation. A decision based on them must be a conditional
+    /// commit.
     ///
     /// # Errors
     /// `Unavailable` when this voter does not lead, or still replays its log. Tables that are read during the replay are from
@@ -251,7 +253,8 @@ impl Replica {
         })
     }
 
-    /// Wakes the controllers when this voter comes to lead, a session ends, or a node has urgent news. Runs until it is dropped.
+    /// Wakes the controllers when this voter becomes the leader, a node's session ends, or a node sends an urgent report. Runs
+    /// until it is dropped.
     pub async fn monitor_sessions(self: Arc<Self>) {
         /// The leader's polling interval for sessions. The session table would treat a longer interval as a pause of this
         /// process.
@@ -396,8 +399,7 @@ impl Replica {
         FromLeader::Answer(Revision(index))
     }
 
-    /// Gives the session table of the current term, which starts empty, to `work`. None when this voter
-    /// does not lead.
+    /// Calls `work` with the table of nodes' sessions for the current term, which starts empty. None when this voter does not lead.
     fn with_table<T>(
         &self,
         leadership: &Leadership,

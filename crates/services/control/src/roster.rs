@@ -19,12 +19,12 @@ pub struct Roster {
     sessions: BTreeMap<NodeId, Session>,
     /// For how long nodes have been without a session.
     away: BTreeMap<NodeId, Duration>,
-    /// The nodes that are to leave the region.
+    /// The nodes that are being decommissioned.
     leaving: BTreeSet<NodeId>,
 }
 
 impl Roster {
-    /// The nodes of these sessions. `away` says for how long those without one have been so.
+    /// Builds a snapshot of the region's nodes from their sessions. `away` says how long each node without a session has been down.
     ///
     /// # Errors
     /// When the catalog's records of leaving nodes cannot be read.
@@ -60,9 +60,9 @@ impl Roster {
         alive.map(|(node, _)| node.clone()).collect()
     }
 
-    /// The nodes that are certainly up: this leader heard from them well after it last heard from any node whose session expired.
-    /// A node that failed together with such a node may still count as alive; renewals come several times per half session. A
-    /// process exit is detected at once, and puts the other nodes of its zone in doubt until they renew.
+    /// The nodes that are certainly up: this leader heard from them well after it last heard from any node whose session expired. A
+    /// node that failed at the same time as an expired one may still count as alive. Renewals come several times per half session.
+    /// A process exit is detected at once, and puts the other nodes of its zone in doubt until they renew.
     #[must_use]
     pub fn heard(&self) -> BTreeSet<NodeId> {
         let sessions = || self.sessions.values();
@@ -88,13 +88,13 @@ impl Roster {
             .is_some_and(|session| session.alive && session.silent_ms.is_none())
     }
 
-    /// Whether the node is to leave the region.
+    /// Whether the node is being decommissioned.
     #[must_use]
     pub fn leaves(&self, node: &NodeId) -> bool {
         self.leaving.contains(node)
     }
 
-    /// The nodes that are to leave the region.
+    /// The nodes that are being decommissioned.
     #[must_use]
     pub fn leaving(&self) -> &BTreeSet<NodeId> {
         &self.leaving
@@ -118,7 +118,7 @@ impl Roster {
         u64::try_from(self.away(node).as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// How long the node has been unfit to hold copies; the maximum for a node that is leaving the region.
+    /// How long the node has been down, and so unfit to hold data; the maximum for a node that is being decommissioned.
     #[must_use]
     pub fn unfit_ms(&self, node: &NodeId) -> u64 {
         if self.leaves(node) {
@@ -128,7 +128,7 @@ impl Roster {
         }
     }
 
-    /// The node's last report under a key; none if it is absent, or this build cannot read it.
+    /// The node's last status report under `key`; none if it is absent, or this build cannot read it.
     #[must_use]
     pub fn report<T: DeserializeOwned>(&self, node: &NodeId, key: &str) -> Option<T> {
         let observed = &self.sessions.get(node)?.observed;

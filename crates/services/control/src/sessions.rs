@@ -17,7 +17,8 @@ use quorate_consensus::ON_ITS_WAY;
 use crate::config::LeaseConfig;
 use crate::messages::{Observations, Session, URGENT};
 
-/// A longer gap in the leader's loop counts as a pause of the leader, not as the nodes' silence.
+/// A longer gap between two iterations of the leader's session loop counts as a pause of the leader's process, not as the nodes'
+/// silence.
 const OWN_PAUSE_MAX: Duration = Duration::from_millis(400);
 
 /// The sessions of one term of one leader.
@@ -41,7 +42,7 @@ impl SessionTable {
         }
     }
 
-    /// Records a renewal received at `at`. Returns whether it carries news beyond the node's liveness.
+    /// Records a session renewal received at `at`. Returns whether it carries new information besides the node's liveness.
     pub fn renew(&mut self, node: NodeId, at: Instant, observed: Observations) -> bool {
         let known = self.renewed.get(&node);
         if known.is_some_and(|(earlier, _)| *earlier > at) {
@@ -52,7 +53,8 @@ impl SessionTable {
         is_news
     }
 
-    /// Notes that the leader's loop runs; to be called more often than `OWN_PAUSE_MAX`.
+    /// Records that the leader's session loop is running. Call it more often than `OWN_PAUSE_MAX`, or the gap counts as a pause of
+    /// the leader.
     pub fn poll(&mut self, now: Instant) {
         if now.saturating_duration_since(self.last_poll) > OWN_PAUSE_MAX {
             self.grace_from = now;

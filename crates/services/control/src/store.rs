@@ -24,7 +24,7 @@ use crate::txn::{Condition, Txn, Write};
 pub struct Entry {
     /// The change that last wrote this entry.
     pub revision: Revision,
-    /// The enveloped record.
+    /// The record's stored bytes, in its versioned JSON envelope.
     pub value: Bytes,
     /// The cache of the decoded record.
     #[serde(skip)]
@@ -111,7 +111,7 @@ pub struct Store {
 }
 
 impl Store {
-    /// The newest change that is in this map.
+    /// The revision of the newest change that this copy of the catalog contains.
     #[must_use]
     pub fn revision(&self) -> Revision {
         self.revision

@@ -1,7 +1,7 @@
-//! A node's queue for heavy work, shared by all its agents. Promotions bypass it.
+//! A node's queue for heavy work, such as database copies and snapshots, shared by all its agents. Promotions bypass it.
 //!
-//! Work waits only for work that is at least as urgent. A permit blocks others for `BLOCKS_MAX` at most, so a copy that takes
-//! hours or hangs cannot stop the node.
+//! Work waits only for work that is at least as urgent. A permit blocks others for `BLOCKS_MAX` at most, so a copy that takes hours
+//! or hangs cannot stop the node.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -15,7 +15,7 @@ const BLOCKS_MAX: Duration = Duration::from_secs(20);
 /// The polling interval: no notification is sent when a permit times out.
 const POLL_EVERY: Duration = Duration::from_secs(1);
 
-/// The detail that a member reports while it is queued.
+/// The status detail that a member reports while it waits in the node's queue for heavy work.
 pub const QUEUED: &str = "it is queued behind other work on its node";
 
 /// Kinds of heavy work, the most urgent first.
@@ -23,7 +23,7 @@ pub const QUEUED: &str = "it is queued behind other work on its node";
 pub enum Work {
     /// Starting an engine that clients wait for.
     Recovery,
-    /// Creating, copying, rewinding or starting any other copy.
+    /// Creating, copying, rewinding or starting a database copy that no client waits for.
     Build,
     /// Taking a snapshot.
     Snapshot,
@@ -45,7 +45,7 @@ struct Shared {
 #[derive(Debug, Default)]
 struct Queue {
     issued: u64,
-    /// All permits in their order, each with the time at which it was granted.
+    /// All tickets of the heavy-work queue, in order of priority and arrival, each with the time at which it was granted.
     turns: BTreeMap<(Work, u64), Option<Instant>>,
 }
 
@@ -57,7 +57,7 @@ pub struct Turn {
 }
 
 impl Default for Turns {
-    /// A queue whose concurrency leaves half of the processors to the running databases.
+    /// A heavy-work queue whose concurrency leaves half of the processors to the running databases.
     fn default() -> Turns {
         let processors = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
         Turns::with_slots(processors.div_ceil(2))
@@ -86,10 +86,10 @@ impl Turns {
         }
     }
 
-    /// Keeps the ticket `held` in the heavy-work queue for `work`, or releases it if there is no work. True if the caller may go
-    /// ahead.
+    /// Keeps the ticket `held` in the heavy-work queue for `work`, or releases it if there is no work. Returns true if the caller
+    /// may go ahead.
     ///
-    /// Drivers use this instead of waiting, so that they still see a failover while they are queued.
+    /// Reconcile loops use this instead of waiting, so that they still see a failover while they are queued.
     pub fn admits(&self, held: &mut Option<Turn>, work: Option<Work>) -> bool {
         if held.as_ref().map(|turn| turn.place.0) != work {
             *held = work.map(|work| self.join(work));
@@ -130,7 +130,7 @@ impl Turn {
         }
     }
 
-    /// Waits until a queued permit is granted; for ever if `held` is not queued.
+    /// Waits until the ticket `held` in the heavy-work queue is granted; forever if it is not queued.
     pub async fn comes_up(held: Option<&Turn>) {
         match held.filter(|turn| turn.turns.queue().turns[&turn.place].is_none()) {
             Some(turn) => turn.granted().await,

@@ -12,7 +12,7 @@ use crate::record::{Record, Stored, encode, key_of};
 pub(crate) enum Condition {
     /// The key is not there.
     Absent(String),
-    /// The key was last written by this change.
+    /// The key was last written at this revision.
     At(String, Revision),
 }
 
@@ -62,8 +62,8 @@ impl Txn {
         self
     }
 
-    /// Writes a record again, unchanged, if there is one. A concurrent request that deletes it then conflicts, reads again, and
-    /// finds the new user of the record.
+    /// Rewrites a record unchanged, if there is one, because this transaction refers to it. A concurrent deletion then conflicts,
+    /// rereads, and finds the reference.
     pub fn hold<'r, R: Record>(self, read: impl Into<Option<&'r Stored<R>>>) -> Txn {
         match read.into() {
             Some(read) => self.replace(read, &read.record),

@@ -21,7 +21,7 @@ use crate::watchers::Watchers;
 #[derive(Clone)]
 pub struct View {
     state: Arc<RwLock<(Store, ChangeLog)>>,
-    /// An `Arc<Mirror<R>>` for each `R` that [`View::table`] was asked for.
+    /// The cache of decoded tables: an `Arc<Mirror<R>>` for each record type `R` that [`View::table`] was called with.
     tables: Arc<Mutex<HashMap<TypeId, Box<dyn Any + Send>>>>,
     wakeup: watch::Sender<Revision>,
     watchers: Arc<Watchers>,
@@ -75,7 +75,7 @@ impl View {
         Ok(table.clone())
     }
 
-    /// As [`View::select`], among the records that have `key` in their [`Record::index_keys`].
+    /// Copies the records that have `key` in their [`Record::index_keys`], and that `is_wanted` accepts.
     ///
     /// # Errors
     /// As [`View::list`].

@@ -401,7 +401,7 @@ async fn a_node_that_falls_silent_loses_its_session() {
     lease.watch().wait_for(Option::is_some).await.unwrap();
     assert!(lease.is_held());
     let session = loop {
-        // A leader that was just elected has not heard of anybody yet.
+        // A newly elected leader has not heard from any node yet.
         let session = remote.sessions().await.unwrap().sessions.remove(0);
         assert!(session.alive);
         if session.silent_ms.is_some() {

@@ -59,7 +59,7 @@ impl Assignment {
         Ok(None)
     }
 
-    /// The keys whose changes a member acts on at once. They include all that [`Assignment::is_current`] compares.
+    /// The catalog keys whose changes wake this member at once. They include all that [`Assignment::is_current`] compares.
     pub(super) fn inputs(&self) -> Vec<String> {
         vec![
             key_of::<Cluster>(&self.stored.id),
@@ -146,7 +146,7 @@ impl Assignment {
             .map_err(|e| StepError::Configuration(e.to_string()))
     }
 
-    /// The parameters that the member is to have with another major version.
+    /// The engine parameters that this member gets after the major upgrade `wanted`.
     pub(super) fn later_parameters(
         &self,
         host: &AuroraHost,
@@ -170,8 +170,8 @@ impl Assignment {
             .map_err(|e| StepError::Configuration(e.to_string()))
     }
 
-    /// Changes the cluster's record, with the endpoints that follow from it; nothing where `change` gives none. Rereads and
-    /// retries on a write conflict.
+    /// Applies `change` to the cluster's record, and updates its endpoints to match. Writes nothing if `change` returns none.
+    /// Rereads and retries on a write conflict.
     pub(super) async fn change(
         &self,
         host: &AuroraHost,
@@ -180,7 +180,7 @@ impl Assignment {
         self.change_and_tell(host, None, change).await
     }
 
-    /// As `change`, with an event of the cluster when something changed.
+    /// Applies `change` to the cluster's record and endpoints, and emits the event `told` if something changed.
     pub(super) async fn change_and_tell(
         &self,
         host: &AuroraHost,
@@ -190,7 +190,8 @@ impl Assignment {
         self.try_change(host, told, change).await.map(|_| ())
     }
 
-    /// As `change_and_tell`; says whether something changed.
+    /// Applies `change` to the cluster's record and endpoints, and emits the event `told` if something changed. Returns whether it
+    /// did.
     pub(super) async fn try_change(
         &self,
         host: &AuroraHost,

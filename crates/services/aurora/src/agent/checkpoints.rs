@@ -18,11 +18,11 @@ use crate::decide::checkpoint::{Backlog, has_successor, is_checkpoint_due};
 
 /// The pause between two polls.
 const PAUSE: Duration = Duration::from_secs(3);
-/// The delay before the first poll. A promoted reader has many pages to write, and its clients are just coming back.
+/// The pause between two polls of the writer's WAL backlog, which decide whether to checkpoint.
 const FIRST_PAUSE: Duration = Duration::from_secs(5);
-/// A user who sets this parameter gets the engine's own schedule.
+/// If a user sets this parameter, the agent requests no checkpoints, and the engine follows its own schedule.
 const OWN_SCHEDULE: &str = "checkpoint_timeout";
-/// With more log to replay, a new reader is quicker if it waits for the writer's checkpoint.
+/// The most WAL that a new reader replays at startup. With more, it is quicker to wait for the writer's checkpoint.
 const READER_REPLAY_BYTES_MAX: u64 = 16 << 20;
 /// The longest that a new reader waits for a checkpoint. Under a bulk load the log to replay never gets short enough.
 const READER_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -100,8 +100,8 @@ async fn write_checkpoints(writer: Arc<dyn SharingServer>, has_successor: Arc<At
     }
 }
 
-/// Polls the writer, and requests checkpoints when due. The first poll always checkpoints: no reader moves or takes over before a
-/// promoted writer has done so.
+/// Polls the writer, and requests a checkpoint when one is due. The first poll always checkpoints: until a promoted writer has done
+/// so, no reader can refresh its snapshot of the volume or take over.
 async fn poll(
     writer: &dyn SharingServer,
     before: Option<Backlog>,

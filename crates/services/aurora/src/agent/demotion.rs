@@ -8,7 +8,8 @@ use super::engine::{Part, Server};
 use super::member::Member;
 
 impl Member {
-    /// Queries the other regions if this one may have missed a failover while down. True if it did: the records may have changed.
+    /// Queries the other regions if this region may have missed a global cluster's failover while it was down. Returns true if it
+    /// queried: the records may then have changed.
     pub(super) async fn asks_other_regions(
         &mut self,
         assignment: &Assignment,

@@ -51,7 +51,7 @@ impl Driven for Member {
             return Ok(Progress::Waiting);
         }
         if !matches!(step, MemberStep::Supervise | MemberStep::Upgrade) {
-            // The data has changed state, so the pending upgrade no longer applies.
+            // The member no longer just runs or upgrades its engine, so cancel any major upgrade in progress.
             self.upgrading = None;
         }
         if !matches!(

@@ -1,4 +1,4 @@
-//! A member whose engine does not come up: after a while its record says so, and it goes on trying.
+//! Handles a member whose engine fails to start. After a while it is marked as failed, and the agent keeps retrying.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use quorate_rds::clusters::records;
 use crate::agent::assignment::Assignment;
 use crate::agent::member::Member;
 
-/// How long an engine may fail to come up before its member has failed: a full disk or a taken port may pass.
+/// How long an engine may fail to start before its member is marked as failed. A full disk or a port in use may be temporary.
 const FAILED_AFTER: Duration = Duration::from_secs(30);
 
 impl Member {

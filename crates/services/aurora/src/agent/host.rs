@@ -22,11 +22,11 @@ use crate::mount::MountOrder;
 /// The configuration of Aurora's agent.
 #[derive(Debug, Clone)]
 pub struct AuroraConfig {
-    /// The folder of this node's members: mount points, overlays, logs.
+    /// The folder of this node's Aurora members: their mount points, readers' local page files (overlays), and logs.
     pub folder: PathBuf,
     /// The folder of files on their way to the archive or from there.
     pub transfers: PathBuf,
-    /// How long a file of log may grow before it goes to the archive.
+    /// How long a spooled log file may grow before it is uploaded to the archive.
     pub backup_every: Duration,
     /// The most bytes of pages that one trial restore compares.
     pub trial_bytes_max: u64,
@@ -34,9 +34,10 @@ pub struct AuroraConfig {
     pub identity: PathBuf,
     /// Bytes of pages that a mount keeps in memory.
     pub cache_bytes: usize,
-    /// The size of a reader's locally written pages (its overlay) at which the reader restarts on a newer view of the volume.
+    /// The size of a reader's locally written pages (its overlay) at which the reader restarts on a newer snapshot (view) of the
+    /// volume.
     pub overlay_bytes_max: u64,
-    /// How long idle sessions may stay on a reader's replaced engine.
+    /// How long idle sessions may stay on a reader's old engine process after a new one has replaced it.
     pub drain_time: Duration,
 }
 
@@ -47,11 +48,11 @@ pub struct AuroraHost {
     pub(super) base: Arc<AgentHost>,
     pub(super) segments: Arc<SegmentHost>,
     pub(super) caller: Arc<Caller>,
-    /// Where snapshots are; none where this node has no archive that it can use.
+    /// The backup archive that holds snapshots; none if this node has no usable archive.
     pub(super) archive: Option<Archive>,
-    /// The id of this incarnation of the agent.
+    /// The id of this agent process. It changes with each restart of the node.
     pub(super) run: u64,
-    /// The mounts that run here, by `Slot::name`.
+    /// The FUSE mounts of volumes on this node, by the unique name from `Slot::name`.
     pub(super) mounts: Mutex<BTreeMap<String, MountHandle>>,
 }
 

@@ -12,7 +12,7 @@ use crate::agent::assignment::Assignment;
 use crate::agent::host::AuroraHost;
 
 const ASK_EVERY: Duration = Duration::from_secs(1);
-/// The timeout for a lag query, which blocks the driver and so any failover.
+/// The timeout for asking another node for its reader's lag. The query blocks the member's reconcile loop, and so any failover.
 const ANSWER_WAIT: Duration = Duration::from_millis(100);
 /// How long a lag value is cached, so that one late reply does not remove a reader from a proxy's pool.
 const KEPT_FOR: Duration = Duration::from_secs(12);

@@ -1,4 +1,4 @@
-//! A volume's layout for those who use it, made of the catalog's records.
+//! Builds a volume's layout, which says where its segments are, from the catalog's records.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -36,11 +36,11 @@ pub(super) struct Mount {
     pub(super) process: MountProcess,
     /// The epoch at which the mount writes; none for a reader's mount.
     pub(super) at: Option<Epoch>,
-    /// The state of a reader's periodic switches to newer views of the volume. None unless its mount supports them.
+    /// The state of a reader's periodic switches to newer snapshots (views) of the volume. None unless its mount supports them.
     pub(super) moving: Option<Moving>,
 }
 
-/// A member, with the state that its driver keeps between polls.
+/// One DB instance of an Aurora cluster on this node, with the state that its reconcile loop keeps between polls.
 pub(super) struct Member {
     pub(super) host: Arc<AuroraHost>,
     pub(super) resource_id: String,
@@ -49,28 +49,30 @@ pub(super) struct Member {
     pub(super) certificates: Certificates,
     pub(super) mount: Option<Mount>,
     pub(super) engine: Option<Engine>,
-    /// Which of the two locations in the member's folder holds the serving mount and engine.
+    /// Which of the member's two mount locations holds the serving engine. The other is for a reader's replacement engine.
     pub(super) slot: Slot,
     pub(super) succession: Succession,
     /// The relay to a replication source in another region.
     pub(super) relay: Option<Relay>,
     /// The replication slot of a writer that follows a DB instance.
     pub(super) source_slot: Option<String>,
-    /// Whether the member's role in its global cluster is confirmed: since this node started, its engine ran or it queried the
-    /// other regions.
+    /// Whether the member's role in its global cluster is confirmed. It is once its engine has run, or it has queried the other
+    /// regions, since this node started.
     pub(super) knows_global_role: bool,
-    /// The engine ended by itself since the mount was made.
+    /// Whether the engine exited unexpectedly since the volume was mounted.
     pub(super) crashed: bool,
-    /// The last epoch at which mount or engine ended for good.
+    /// The last epoch at which the writer's mount or engine exited. This node never reopens the volume at that epoch.
     pub(super) gave_up: Option<Epoch>,
-    /// Whether roles and first database are known to be there.
+    /// Whether the SQL roles and the initial database are known to exist.
     pub(super) bootstrapped: bool,
-    /// Whether a reader has all writes acknowledged before it was mounted, from its view or the writer's log.
+    /// Whether a reader has all writes acknowledged before it mounted the volume, from its snapshot of the volume or from the
+    /// writer's log.
     pub(super) is_current: bool,
-    /// Whether the reader's view of the volume was opened without a writer, and so may include records that the next writer
-    /// truncates.
+    /// Whether the reader opened its snapshot (view) of the volume while there was no writer. It may then include records that the
+    /// next writer truncates.
     pub(super) is_alone: bool,
-    /// The time of the writer's last nondeterministic statement (`unrepeatable_at`), as of when this reader opened its view.
+    /// The time of the writer's last nondeterministic statement (`unrepeatable_at`), as of when this reader opened its snapshot
+    /// (view) of the volume.
     pub(super) view_follows: Option<UnixMillis>,
     /// Whether a writer has logged a statement that readers cannot replay, and the catalog does not say so yet.
     pub(super) has_unrepeatable: bool,
@@ -83,22 +85,22 @@ pub(super) struct Member {
     pub(super) meter: Option<Meter>,
     /// The catalog snapshot in which the member was found paused.
     pub(super) asleep: Option<Assignment>,
-    /// The writer's observations of its volume's log.
+    /// The writer's detector of stalls in its volume's log.
     pub(super) storage: StorageWatch,
-    /// Since when its engine has not come up, whatever was tried.
+    /// Since when all attempts to start the member's engine have failed.
     pub(super) failing_since: Option<Instant>,
     /// The parameters that are withheld because its engine fails to start with them.
     pub(super) withheld: Withheld,
     /// The end of the backoff after a failed mount.
     rest_until: Option<Instant>,
-    /// An upgrade to another major version that is under way here, and the statistics that follow it.
+    /// The major version upgrade in progress on this node. The next field is the gathering of planner statistics after it.
     pub(super) upgrading: Option<Upgrading>,
     pub(super) analyzing: Option<Analyzing>,
     /// Notified when a step of the upgrade or of its statistics finishes.
     pub(super) wakeup: Arc<Notify>,
     /// The member's place in the node's queue for heavy work, while it waits there.
     pub(super) turn: Option<Turn>,
-    /// The catalog's keys that its driver watches.
+    /// The catalog keys that this member's reconcile loop watches.
     pub(super) inputs: Vec<String>,
     report: AuroraMemberReport,
 }
@@ -298,8 +300,8 @@ impl Member {
         }
     }
 
-    /// Stops the engine for a restart. A reader whose mount follows the volume while it runs is unmounted too, since it must
-    /// restart on the volume's latest state.
+    /// Stops the engine for a restart. A reader whose mount switches to newer snapshots of the volume is unmounted too, since it
+    /// must restart on the latest state.
     pub(super) async fn end_for_restart(&mut self) {
         self.end_sibling().await;
         if self.follows_volume() {
@@ -370,7 +372,7 @@ impl Member {
         self.rest_until.is_some_and(|until| until > Instant::now())
     }
 
-    /// Sends the member's report with the next lease renewal, or at once if it is urgent.
+    /// Sends the member's status report to the catalog's leader with the next lease renewal, or at once if it is urgent.
     pub(super) fn tell(&mut self, report: AuroraMemberReport) {
         let urgent = report.engine != self.report.engine
             || report.epoch != self.report.epoch
@@ -385,7 +387,7 @@ impl Member {
         self.report = report;
     }
 
-    /// As [`Member::tell`], of a member that does not answer queries.
+    /// Sends the status report of a member whose engine does not serve queries.
     pub(super) fn report_state(
         &mut self,
         assignment: &Assignment,

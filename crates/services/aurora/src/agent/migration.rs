@@ -1,4 +1,4 @@
-//! The first writer of a cluster puts the files of a DB instance's snapshot into the volume.
+//! Imports a DB instance's snapshot into a new cluster's volume. The cluster's first writer does this.
 
 use std::path::Path;
 use std::{fs, io};

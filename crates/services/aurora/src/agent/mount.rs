@@ -29,7 +29,7 @@ const ENDED: &str = "the mount process has ended";
 /// The state that a mount process has reported.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct MountState {
-    /// The progress of opening the volume.
+    /// A description of the mount process's progress in opening the volume.
     pub(super) opening: Option<String>,
     /// The volume's LSN when it was mounted; none until then.
     pub(super) mounted: Option<Lsn>,
@@ -102,7 +102,7 @@ impl MountProcess {
         }
     }
 
-    /// Kills the process, as a crash would. The mount stays, and gives errors to whoever uses it, until it is unmounted.
+    /// Kills the mount process, as a crash would. The mount point stays, and returns I/O errors until it is unmounted.
     pub(super) fn crash(&mut self) {
         if let Err(e) = self.child.start_kill() {
             tracing::warn!(error = %e, "a mount process cannot be killed");
@@ -129,7 +129,7 @@ impl MountProcess {
     }
 }
 
-/// Sends commands to a reader's mount process, such as switching to a newer view.
+/// Sends commands to a reader's mount process, such as switching to a newer snapshot (view) of the volume.
 #[derive(Clone)]
 pub(super) struct MountSteps {
     orders: mpsc::Sender<MountOrder>,

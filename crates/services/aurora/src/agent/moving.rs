@@ -1,4 +1,5 @@
-//! Keeps a running reader on a recent view of the volume, so that its file of locally written pages (the overlay) stays small.
+//! Keeps a running reader on a recent snapshot (view) of the volume, so that its file of locally written pages (the overlay) stays
+//! small.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -14,20 +15,22 @@ use crate::agent::engine::Server;
 use crate::agent::member::Member;
 use crate::mount::MountStep;
 
-/// The overlay growth at which a reader moves to a newer view, unless `aurora_overlay_bytes` asks for less.
+/// The growth of a reader's locally written pages (its overlay) at which it switches to a newer snapshot (view) of the volume.
+/// `aurora_overlay_bytes` may set a lower limit.
 const GROWTH_BYTES_MAX: u64 = 256 << 20;
-/// The interval at which a reader switches to a newer view anyway, because segments must keep old page versions for its current
-/// view.
+/// The longest interval between a reader's switches to a newer snapshot (view) of the volume. Segments must keep old page versions
+/// for its current snapshot.
 const MOVE_EVERY: Duration = Duration::from_secs(30);
-/// A reader that could not switch to a newer view of the volume for this long counts as stuck.
+/// A reader that could not switch to a newer snapshot (view) of the volume for this long counts as stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(300);
 
-/// The state of a reader's periodic switches to newer views of the volume.
+/// The state of an Aurora reader's periodic switches to newer snapshots (views) of the volume.
 pub(super) struct Moving {
     under_way: JoinSet<Result<(), StepError>>,
     tried: Instant,
     moved: Instant,
-    /// The smallest size of the reader's locally written pages (its overlay) since the last attempt to switch views.
+    /// The smallest size of the reader's locally written pages (its overlay) since it last tried to switch to a newer snapshot of
+    /// the volume.
     least_bytes: u64,
 }
 
@@ -73,7 +76,7 @@ impl Member {
             .is_some_and(|moving| moving.moved.elapsed() < STUCK_AFTER)
     }
 
-    /// Starts switching the reader to a newer view of the volume in the background, if that is due.
+    /// Starts switching the reader to a newer snapshot (view) of the volume in the background, if that is due.
     pub(super) fn keep_moving(
         &mut self,
         assignment: &Assignment,
@@ -101,14 +104,15 @@ impl Member {
         let epoch = assignment.epoch();
         moving.under_way.spawn(async move {
             steps.take(MountStep::OpenView(layout.clone())).await?;
-            // Check that the writer is unchanged: a replaced writer would report a log position behind the read view's.
+            // Check that the writer is unchanged: a replaced writer would report a log position behind that of the reader's new
+            // volume snapshot.
             let newest = host.base.catalog.read::<Cluster>(&cluster).await?;
             if newest.is_none_or(|newest| newest.record.epoch != epoch) {
                 return Err(StepError::Host(String::from(
                     "the cluster's writer has changed",
                 )));
             }
-            // Check that the volume has not grown: the view would read a newly added protection group as zeros.
+            // Check that the volume has not grown: the reader's new snapshot would read a newly added protection group as zeros.
             let volume = host.base.catalog.read::<Volume>(&layout.volume.0).await?;
             if volume.is_none_or(|volume| volume.record.groups.len() != layout.groups.len()) {
                 return Err(StepError::Host(String::from("the volume has grown")));

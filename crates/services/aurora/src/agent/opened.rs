@@ -12,7 +12,7 @@ use quorate_engines::EngineError;
 
 const NAME: &str = "opened-epoch";
 
-/// Notes an epoch in the member's folder.
+/// Records in the member's folder that this node opens the volume for writing at `epoch`.
 pub(super) fn write(folder: &Path, epoch: Epoch) -> Result<(), EngineError> {
     let path = folder.join(NAME);
     let new = folder.join("opened-epoch.new");
@@ -26,7 +26,7 @@ pub(super) fn write(folder: &Path, epoch: Epoch) -> Result<(), EngineError> {
     write().map_err(EngineError::io(format!("write {}", path.display())))
 }
 
-/// Reads the last recorded epoch.
+/// Reads the last epoch at which this node opened the volume for writing.
 pub(super) fn read(folder: &Path) -> Result<Option<Epoch>, EngineError> {
     let path = folder.join(NAME);
     let failed = || EngineError::io(format!("read {}", path.display()));

@@ -41,7 +41,8 @@ impl Member {
         if let Some(moving) = &mut mount.moving {
             moving.stop().await;
         }
-        // This step waits for a write quorum without a timeout. The driver keeps polling meanwhile.
+        // Fencing the old writer waits for a write quorum of segments, without a timeout. The member's reconcile loop keeps polling
+        // meanwhile.
         let seal = MountStep::Seal(VolumeEpoch(assignment.epoch().0), layout);
         mount.process.steps().begin(seal).await.map(drop)
     }
@@ -70,7 +71,7 @@ impl Member {
         }
         mount.moving = None;
         engine.part = Part::Writes;
-        // Clear the cached member list, so that the next supervision round gives the engine a writer's configuration.
+        // Clear the cached list of cluster members, so that the next supervision pass gives the engine a writer's configuration.
         engine.members.clear();
         let server = engine.server.clone();
         if let Err(error) = reader.finish_promotion().await {

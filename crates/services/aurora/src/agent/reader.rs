@@ -1,8 +1,8 @@
-//! A reader: an engine that runs on a view of the volume, and replays the writer's log from there.
+//! A reader: an engine that runs on a snapshot (view) of the volume, and replays the writer's log from there.
 //!
-//! A new writer continues the same log, so a reader follows it without a rebuild. A reader is rebuilt only if it cannot get the
-//! log that it needs, or if it started without a writer. While the volume is unwritable, a reader serves from its view alone,
-//! with or without a writer.
+//! A new writer continues the same log, so a reader follows it without a rebuild. A reader is rebuilt only if it cannot get the log
+//! that it needs, or if it started without a writer. While the volume is unwritable, a reader serves from its snapshot alone, with
+//! or without a writer.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,8 +25,8 @@ use crate::agent::writer::forget_slots;
 pub(super) const STREAM_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Member {
-    /// Starts an engine on the view. If that fails, the next attempt gets a new view: restarted segments may report an old LSN,
-    /// from before the database was complete.
+    /// Starts a reader's engine on its snapshot (view) of the volume. If that fails, the next attempt gets a new snapshot:
+    /// restarted segments may report an old LSN, from before the database was complete.
     pub(super) async fn start_reader(&mut self, assignment: &Assignment) -> Result<(), StepError> {
         let part = Part::Reads(writer_address(assignment));
         self.source_slot = None;
@@ -39,7 +39,7 @@ impl Member {
         started
     }
 
-    /// Runs one round of supervising a reader.
+    /// Runs one periodic supervision pass over a running reader.
     pub(super) async fn supervise_reader(
         &mut self,
         assignment: &Assignment,
@@ -114,8 +114,8 @@ impl Member {
         self.keep_reading(assignment, &server).await
     }
 
-    /// Drains DB proxies' transactions, then stops a reader that must restart to match a higher limit on its writer
-    /// (`leaves_as_outgrown`).
+    /// Drains DB proxies' transactions, then stops a reader that must restart because its writer has a higher limit, such as
+    /// `max_connections`.
     async fn drain_as_outgrown(
         &mut self,
         assignment: &Assignment,
@@ -134,8 +134,8 @@ impl Member {
         Ok(Progress::Done)
     }
 
-    /// Stops an engine whose replay is blocked by a higher limit on its source, so that it restarts with that limit. True if it
-    /// was stopped.
+    /// Stops an engine whose replay is blocked because its source has a higher limit, such as `max_connections`. It then restarts
+    /// with that limit. Returns true if it was stopped.
     pub(super) async fn leaves_as_outgrown(
         &mut self,
         assignment: &Assignment,
@@ -152,8 +152,8 @@ impl Member {
         Ok(true)
     }
 
-    /// Supervises a reader while the volume is unwritable and there is no writer to follow. It keeps its view, since a newer one
-    /// has no more data. A reader on a stale view starts over.
+    /// Supervises a reader while the volume is unwritable and there is no writer. The reader keeps its snapshot (view) of the
+    /// volume, since a newer one has no more data. A reader on a stale snapshot restarts.
     async fn read_alone(
         &mut self,
         assignment: &Assignment,
@@ -204,8 +204,8 @@ impl Member {
         self.overlay_bytes() > self.host.config.overlay_bytes_max && !self.has_moved_lately()
     }
 
-    /// Whether the reader postpones its restart because it has client sessions and the disk has space. That is bounded: its locally
-    /// written pages (overlay) never exceed the size of its files.
+    /// Whether the reader postpones its restart on a newer snapshot of the volume, because it has client sessions and the disk has
+    /// space. Its disk use is bounded: its locally written pages never exceed the size of its files.
     async fn stays_for_clients(&self, server: &Server) -> Result<bool, StepError> {
         Ok(self.has_disk_space() && server.cluster.has_clients().await?)
     }
@@ -215,8 +215,9 @@ impl Member {
             .is_some_and(|disk| disk.has_space_to_lead() && disk.free_bytes > self.overlay_bytes())
     }
 
-    /// Restarts a reader with a large overlay on a newer view, which has those pages. Readers restart one at a time to keep reads
-    /// available, unless an overlay reaches twice its limit. True if this reader was stopped.
+    /// Restarts a reader with too many locally written pages (its overlay) on a newer snapshot of the volume, which has those
+    /// pages. Readers restart one at a time to keep reads available, unless an overlay reaches twice its limit. Returns true if
+    /// this reader was stopped.
     async fn leave_for_a_newer_view(&mut self, assignment: &Assignment) -> Result<bool, StepError> {
         let bytes = self.overlay_bytes();
         let cannot_wait = bytes / 2 > self.host.config.overlay_bytes_max;
@@ -238,7 +239,8 @@ impl Member {
         Ok(true)
     }
 
-    /// Restarts a reader on a newer view if it cannot stream from a serving writer: the log that it needs is gone.
+    /// Restarts a reader on a newer snapshot (view) of the volume if it cannot stream from a serving writer: the log that it needs
+    /// is gone.
     async fn watch_stream(&mut self, assignment: &Assignment) -> Result<Progress, StepError> {
         let now = Instant::now();
         let since = *self.silent_since.get_or_insert(now);

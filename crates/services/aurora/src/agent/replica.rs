@@ -28,7 +28,7 @@ impl Member {
         })
     }
 
-    /// Whether its engine has a role that it can leave only by a restart.
+    /// Whether the writer's engine must restart to change between accepting writes and replicating from another cluster.
     pub(super) fn restarts_for_role(&self, assignment: &Assignment) -> bool {
         let cluster = assignment.cluster();
         if cluster.followed().is_some() {
@@ -41,7 +41,8 @@ impl Member {
         self.is_promoted(assignment) && cluster.access.is_open() && cluster.global.is_none()
     }
 
-    /// Promotes the running engine. That is quicker, and PostgreSQL's new timeline records where it left its source.
+    /// Promotes a replica cluster's running writer. That is quicker than a restart, and PostgreSQL's new timeline records where it
+    /// diverged from its source.
     pub(super) async fn promote_replica(
         &mut self,
         assignment: &Assignment,
@@ -52,7 +53,8 @@ impl Member {
         if let Some(engine) = &mut self.engine {
             engine.part = Part::Writes;
             engine.is_demoted = false;
-            // Clear the cached member list, so that the next supervision round gives the engine a writer's configuration.
+            // Clear the cached list of cluster members, so that the next supervision pass gives the engine a writer's
+            // configuration.
             engine.members.clear();
         }
         self.open_endpoints(assignment, server).await

@@ -1,4 +1,5 @@
-//! The agent's loops: one for the segments, and a driver for each member that is placed on this node or has files left on it.
+//! The agent's loops: one for the node's segments, and a reconcile loop for each member that is placed on this node or has files
+//! left on it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,8 +13,8 @@ use crate::agent::host::AuroraHost;
 use crate::agent::member::Member;
 use crate::agent::{backup, transfer, trial, volumes};
 
-/// Drives this node's members until `stop`; then stops their engines cleanly. Its I/O on a member's files blocks on segments,
-/// some of them on this very node: it needs threads of its own.
+/// Reconciles this node's Aurora members until `stop`, then stops their engines cleanly. It needs its own threads: I/O on a
+/// member's files blocks on segments, some of them on this same node.
 pub async fn run_agent(host: Arc<AuroraHost>, stop: CancellationToken) {
     if let Err(e) = host.base.account.make_private_dir(&host.config.folder) {
         tracing::error!(error = %e, "the folder for cluster members cannot be created");

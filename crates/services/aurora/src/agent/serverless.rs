@@ -22,9 +22,11 @@ use crate::agent::member::Member;
 use crate::decide::capacity::Demand;
 
 const MEASURE_EVERY: Duration = Duration::from_secs(1);
-/// The time for gateways to learn of a pause, and for a connection that they let through before to log in.
+/// The delay before a pausing member's engine stops. It lets gateways learn of the pause, and lets a connection that they already
+/// passed on log in.
 const DRAIN: Duration = Duration::from_secs(1);
-/// The polling interval while a pausing writer's log settles. It is longer than a mount buffers unsynced records.
+/// The polling interval while a pausing writer waits for its last log records to become durable. It is longer than a mount buffers
+/// unsynced records.
 const SETTLE_EVERY: Duration = Duration::from_millis(100);
 const SETTLE_WITHIN: Duration = Duration::from_secs(3);
 
@@ -32,7 +34,7 @@ const SETTLE_WITHIN: Duration = Duration::from_secs(3);
 #[derive(Default)]
 pub(super) struct Meter {
     demand: Demand,
-    /// The time of the last measurement, the processor time until then, and the capacity since.
+    /// The time of the last load measurement, the engine's CPU time until then, and the capacity granted since.
     last: Option<(Instant, f64, Capacity)>,
     /// The capacity that the engine's buffer cache was sized for.
     cache: Option<Capacity>,
@@ -46,7 +48,7 @@ pub(super) struct Meter {
 
 impl Meter {
     async fn poll_clients(&mut self, server: &Server) -> Result<(), EngineError> {
-        // An engine that does not answer is not known to be idle.
+        // Take the idle timestamp first, so that a failed query clears it: an engine that does not answer is not known to be idle.
         let since = self.idle_since.take();
         let activity = server.sql.activity().await?;
         let highest = self
@@ -137,7 +139,8 @@ impl Member {
             recorder.period().0,
             &figures,
         );
-        // Skip the rest in the first supervision round, so as not to delay the client that the engine was started for.
+        // Skip the remaining checks in the first supervision pass after a start, so as not to delay the client that the engine was
+        // started for.
         if is_first {
             return Ok(());
         }

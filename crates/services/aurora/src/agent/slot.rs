@@ -23,7 +23,8 @@ impl Slot {
         }
     }
 
-    /// A unique name for the slot's mount and engine. A writer drops a follower when another one comes with the same id.
+    /// A unique name for the member's mount and engine in this location. It must be unique, because a writer drops a follower when
+    /// another connects with the same id.
     pub(super) fn name(self, resource_id: &str) -> String {
         match self {
             Slot::First => resource_id.to_owned(),

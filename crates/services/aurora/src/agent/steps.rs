@@ -1,4 +1,4 @@
-//! The reconcile actions for an Aurora instance, one function each. Each may be interrupted anywhere and retried.
+//! The reconcile steps of an Aurora instance, one function each. Each may be interrupted anywhere and retried.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -163,16 +163,16 @@ impl Member {
             .await
     }
 
-    /// Mounts a reader's view. Restarted segments may report an old LSN as complete. With a running writer, the reader catches up
-    /// from its log, and gets no clients before it streams.
+    /// Mounts a snapshot (view) of the volume for a reader. Restarted segments may report an old LSN as complete. With a running
+    /// writer, the reader catches up from its log, and gets no clients before it streams.
     async fn mount_reader(&mut self, assignment: &Assignment) -> Result<Progress, StepError> {
         let alone = !assignment.cluster().writer_runs();
         let mode = MountMode::Reader {
             view: rand::rng().random(),
             overlay: self.overlay(Slot::First),
             alone,
-            // A replica cluster's readers cannot move to newer views: its writer stays in recovery, so pages may revert to older
-            // versions.
+            // A replica cluster's readers cannot switch to newer snapshots of the volume: its writer stays in recovery, so pages
+            // may revert to older versions.
             follows: assignment.engine().shares_files()
                 && !alone
                 && assignment.cluster().replicates.is_none(),
@@ -293,8 +293,8 @@ impl Member {
         };
         if let Err(e) = ready {
             engine.server.process().kill().await;
-            // Blame the parameters only if the volume was available: without its files an engine fails whatever they are. The next
-            // step retries.
+            // Blame the parameters for a failed start only if the volume was available: without its files an engine fails whatever
+            // they are. The next reconcile step retries.
             let has_files = self
                 .mount_state()
                 .is_some_and(|state| state.ended.is_none());
@@ -309,8 +309,8 @@ impl Member {
         Ok(())
     }
 
-    /// Waits until the volume is unwritable and its writer is down. A reader on a stale view then cannot get the log that it
-    /// waits for.
+    /// Waits until the volume is unwritable and its writer is down. A reader on a stale snapshot of the volume then cannot get the
+    /// log that it waits for.
     async fn writer_is_gone(&self, assignment: &Assignment) {
         let catalog = &self.host.base.catalog;
         let mut wakeup = catalog.view().subscribe();

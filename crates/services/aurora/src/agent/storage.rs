@@ -1,4 +1,4 @@
-//! Notices that a volume takes no writes: records wait, and VDL stands still.
+//! Detects that a volume accepts no writes: log records are pending, and the volume durable LSN (VDL) does not advance.
 //!
 //! Segment positions alone cannot show this: four segments always have the quorum's LSN. Only elapsed time distinguishes a group
 //! without a quorum from one with records in flight.
@@ -11,13 +11,14 @@ use quorate_rds::clusters::model::{STORAGE_DETAIL, few_segments};
 use quorate_volume::VolumeStatus;
 use quorate_volume::protocol::{GroupIndex, Lsn};
 
-/// How long VDL may stall while records are pending. Open write units and slow disks cause shorter delays.
+/// How long the volume durable LSN (VDL) may stall while records are pending. Unfinished atomic writes and slow disks cause shorter
+/// delays.
 const STALL: Duration = Duration::from_secs(3);
 
 /// Detects stalls of a volume's log.
 #[derive(Debug, Default)]
 pub(super) struct StorageWatch {
-    /// A VDL with pending records above it, and when that state was first seen.
+    /// A volume durable LSN (VDL) with pending records above it, and when that state was first seen.
     waits: Option<(Lsn, Instant)>,
 }
 
@@ -47,7 +48,7 @@ fn sentence(status: &VolumeStatus) -> String {
     }
 }
 
-/// The group with records that have reached some segments, but no write quorum.
+/// The protection group whose pending log records have reached some segments, but no write quorum.
 fn stuck(status: &VolumeStatus) -> Option<GroupIndex> {
     let mut groups = status.groups.iter();
     let stuck = groups.find(|group| group.copies.iter().any(|copy| copy.scl > group.complete));

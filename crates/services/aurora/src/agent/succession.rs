@@ -1,4 +1,5 @@
-//! A MySQL reader gets a newer view from a second engine, and keeps its sessions (`docs/design/aurora-successors.md`).
+//! Moves a MySQL reader to a newer snapshot (view) of the volume by starting a second engine, without dropping sessions
+//! (`docs/design/aurora-successors.md`).
 //!
 //! Invariant: a failure of a reader's second engine, whether it is starting or draining, never affects the serving engine.
 
@@ -26,7 +27,8 @@ const READY_WITHIN: Duration = Duration::from_secs(600);
 const BEHIND_MAX: Duration = Duration::from_millis(100);
 /// The free memory that a reader's replacement engine and its mount need, as a multiple of the serving engine's.
 const MEMORY_MARGIN: f64 = 1.5;
-/// The timeout for polling the second engine, which bounds how long a hung one can delay the driver and a failover.
+/// The timeout for polling a reader's second (starting or draining) engine. It bounds how long a hung one can delay the reconcile
+/// loop, and so a failover.
 const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
@@ -61,7 +63,7 @@ impl Succession {
         self.sibling.is_some()
     }
 
-    /// Where the former engine listens, while it has sessions.
+    /// The address of the reader's replaced engine, while that still drains its sessions.
     pub(super) fn draining(&self) -> Option<SocketAddr> {
         match self.sibling.as_ref()?.stage {
             Stage::Draining { address, .. } => Some(address),
@@ -93,7 +95,8 @@ impl Sibling {
 }
 
 impl Member {
-    /// Begins or advances the replacement of the reader's engine by one on a newer view. True if the new engine has taken over.
+    /// Begins or advances the replacement of the reader's engine by one on a newer snapshot (view) of the volume. Returns true if
+    /// the new engine has taken over.
     pub(super) async fn keep_succession(
         &mut self,
         assignment: &Assignment,
@@ -118,8 +121,8 @@ impl Member {
         self.slot != slot
     }
 
-    /// Whether a reader with a full overlay can be replaced by a second engine. A serverless member's capacity is too small for
-    /// two.
+    /// Whether a reader with too many locally written pages can be replaced by a second engine. A serverless member's capacity is
+    /// too small for two.
     pub(super) async fn can_have_successor(
         &self,
         assignment: &Assignment,
@@ -173,7 +176,8 @@ impl Member {
         Ok(())
     }
 
-    /// Advances the second engine by one step. Returns false once that engine is no longer needed.
+    /// Advances a reader's second engine, which is starting or draining, by one step. Returns false once that engine is no longer
+    /// needed.
     async fn advance(
         &mut self,
         assignment: &Assignment,
@@ -333,7 +337,8 @@ impl Member {
     }
 }
 
-/// Awaits a query to the reader's second engine; none on an error or a timeout. Only its stage's deadline fails that engine.
+/// Awaits a query to a reader's second (starting or draining) engine; none on an error or a timeout. Neither fails that engine:
+/// only the deadline for starting or draining does.
 async fn poll<T>(asking: impl Future<Output = Result<T, StepError>>) -> Option<T> {
     let late = |_| Err(StepError::Host(String::from("timeout")));
     let answer = tokio::time::timeout(POLL_TIMEOUT, asking)

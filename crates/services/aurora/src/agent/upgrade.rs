@@ -75,7 +75,8 @@ impl Member {
         }
     }
 
-    /// Starts creating an empty copy for the target version, and checking the data's compatibility with it.
+    /// Starts a major upgrade's compatibility check: creates an empty data folder of the target version, and checks the data
+    /// against it.
     async fn begin_check(
         &mut self,
         assignment: &Assignment,
@@ -141,7 +142,7 @@ impl Member {
         Ok(Progress::Done)
     }
 
-    /// The upgrade's commit point. Log cannot be replayed across versions, so the earlier log chain ends.
+    /// Commits the major upgrade in the catalog. Log cannot be replayed across versions, so the current chain of archived log ends.
     async fn declare_upgraded(&self, assignment: &Assignment) -> Result<(), StepError> {
         let base = &self.host.base;
         let resource_id = &assignment.cluster().resource_id;
@@ -253,7 +254,7 @@ impl Member {
 }
 
 /// A copy of the cluster's record, if this member is still its writer at this epoch. A node that was paused must not interfere with
-/// its successor.
+/// a later writer.
 fn written_by(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
     let writes = cluster.is_writer(at.member) && cluster.epoch == at.epoch;
     writes.then(|| cluster.clone())

@@ -21,16 +21,16 @@ const EARLIER: &str = "quorate.earlier";
 const NEXT: &str = "quorate.next";
 const WHOLE: &str = "whole";
 
-/// Marks the copy as complete, and valid from this epoch if the catalog allocates it. On return, the marker and all earlier
-/// writes are durable, because a volume has one log.
+/// Marks the upgraded copy of the data as complete, and as valid from this epoch if the catalog commits it. On return, the marker
+/// and all earlier writes are durable, because a volume has one log.
 pub(super) fn mark(volume: &Path, epoch: Epoch) -> io::Result<()> {
     let mut note = fs::File::create(volume.join(FOLDER).join(WHOLE))?;
     note.write_all(epoch.to_string().as_bytes())?;
     note.sync_all()
 }
 
-/// Replaces the data with the copy if `upgraded`, the epoch of the catalog's last upgrade, commits it. Otherwise removes the
-/// copy. True if the data was replaced. No server may be running.
+/// Replaces the volume's data with the upgraded copy, if the catalog's last upgrade (at epoch `upgraded`) has committed that copy.
+/// Otherwise removes the copy. Returns true if the data was replaced. No server may be running.
 pub(super) fn settle(volume: &Path, upgraded: Option<Epoch>) -> io::Result<bool> {
     let [copy, earlier, next] = [FOLDER, EARLIER, NEXT].map(|name| volume.join(name));
     if !next.exists() {
@@ -74,7 +74,7 @@ fn remove(folder: &Path) -> io::Result<()> {
 mod tests {
     use super::*;
 
-    /// A volume with the data of one version, and a whole copy in another one that counts from epoch 5 on.
+    /// A test volume with the data of one version, and a complete upgraded copy that is valid from epoch 5.
     fn volume() -> tempfile::TempDir {
         let volume = tempfile::tempdir().unwrap();
         for (folder, version) in [("", "15"), ("quorate.upgrade/data", "17")] {

@@ -127,8 +127,8 @@ async fn make_segments(
     layout: &Layout,
     stored: &Stored<Volume>,
 ) -> Result<(), CatalogError> {
-    // A starting node's catalog view is stale, so act only on the newest record. A stale one could make an empty copy pass for a
-    // lost one, or current copies pass for replaced ones.
+    // Create or remove segments only on the newest record, since a starting node's catalog view is stale. A stale record could make
+    // an empty segment pass for a lost one, or current segments pass for replaced ones.
     let makes = makes_some(&stored.record, &layout.volume, &host.base.config.node);
     let newest = match makes || host.segments.removes_some(layout) {
         true => newest(host, &layout.volume).await?,
@@ -177,7 +177,7 @@ async fn newest(
     Ok(stored.zip(layout))
 }
 
-/// Whether the record places a copy on the node that has not been created yet.
+/// Whether the volume's record places a segment on this node that has not been created yet.
 fn makes_some(volume: &Volume, id: &VolumeId, node: &NodeId) -> bool {
     let is_made = |segment: &SegmentId| {
         let group = volume.groups.get(segment.group.0 as usize);
@@ -187,8 +187,8 @@ fn makes_some(volume: &Volume, id: &VolumeId, node: &NodeId) -> bool {
     placed.any(|segment| !is_made(&segment))
 }
 
-/// How a segment is to be created. One that was to be forked from a clone's source may start empty once the volume is `restored`: a
-/// write quorum of its group has been forked by then.
+/// Decides how a segment is created. One that was to be forked from a clone's source may start empty once the volume is `restored`:
+/// a write quorum of its group has been forked by then.
 fn birth(volume: &Volume, index: GroupIndex, copy: u32, restored: bool) -> Birth {
     let at = index.0 as usize;
     let is_made = |group: &Group| group.made.contains(&copy);
@@ -232,8 +232,8 @@ async fn forget_when_gone(host: &AuroraHost, volume: &VolumeId) -> Result<(), Ca
 
 /// Sends the placement of a volume's segments to its mount processes. A mount that does not accept it gets it at the next poll.
 ///
-/// A writer gets the layout only while the catalog has its epoch, read after the layout: a group's segments have promised no
-/// epoch when they are new, and a writer that was replaced could write there.
+/// A writer gets the layout only if the catalog, read after the layout, still has its epoch. New segments have not fenced any epoch
+/// yet, so a replaced writer could write there.
 fn tell_mounts(host: &AuroraHost, layout: &Layout) -> Result<(), CatalogError> {
     let mounts = host.mounts().clone();
     let clusters = host.base.catalog.view().table::<Cluster>()?;

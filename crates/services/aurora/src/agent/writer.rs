@@ -111,7 +111,7 @@ impl Member {
             .is_some_and(|engine| engine.part == Part::Writes)
     }
 
-    /// Runs one round of supervising the writer.
+    /// Runs one periodic supervision pass over a running writer.
     pub(super) async fn supervise_writer(
         &mut self,
         assignment: &Assignment,
@@ -203,7 +203,7 @@ impl Member {
         Ok(())
     }
 
-    /// Records the version that the engine runs, where its host had another one than the record says.
+    /// Writes the running engine's version to the cluster's record, if the host had another version than the recorded one.
     async fn keep_version(&self, assignment: &Assignment) -> Result<bool, StepError> {
         let recorded = &assignment.cluster().settings.engine_version;
         let taken = self.engine.as_ref().map(|engine| &engine.version);
@@ -225,7 +225,7 @@ impl Member {
         self.storage.poll(&status, Instant::now())
     }
 
-    /// Gives the master user another password, where the record has one. A replica has its source's.
+    /// Applies the master password in the cluster's record, if the engine has another. A replica cluster keeps its source's.
     async fn keep_password(
         &self,
         assignment: &Assignment,

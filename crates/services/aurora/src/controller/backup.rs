@@ -39,7 +39,7 @@ pub(crate) fn plan_backup(world: &World, stored: &Stored<Cluster>) -> Option<Pla
         .or_else(|| plan_trial(world, stored, backup))
 }
 
-/// Whether a cluster has a log that is to be archived.
+/// Whether a cluster's log should be archived for automated backups.
 pub(super) fn is_wanted(world: &World, cluster: &Cluster) -> bool {
     world.aurora.backs_up
         && cluster.desired != Desired::Deleted
@@ -187,8 +187,8 @@ pub(super) fn base(cluster: &Cluster, id: &str, now: UnixMillis) -> ClusterSnaps
     }
 }
 
-/// An unused name for an automated snapshot, in AWS's form, as in `rds:books-2026-11-24-03-15`; with more digits where an earlier
-/// cluster's has that name.
+/// An unused name for an automated snapshot, in AWS's form, as in `rds:books-2026-11-24-03-15`. It gets more digits if an earlier
+/// cluster's snapshot has that name.
 fn free_name(world: &World, cluster: &str) -> Option<String> {
     let minute: String = world.now.to_iso8601().chars().take(16).collect();
     let name = format!("rds:{cluster}-{}", minute.replace(['T', ':'], "-"));
@@ -231,7 +231,7 @@ fn plan_expiry(world: &World, cluster: &Cluster, backup: &Stored<ClusterBackup>)
         let newer = bases
             .iter()
             .any(|base| base.at > snapshot.record.created_at);
-        // A lost volume's snapshot is not a PITR base, so it expires by its own age.
+        // A snapshot of a volume that was lost in a disaster is not a PITR base, so it expires by its own age.
         let is_old = snapshot.record.status == SnapshotStatus::Available
             && snapshot
                 .record

@@ -1,4 +1,4 @@
-//! The first change that is due to a cluster.
+//! Plans the next change that is due to a cluster.
 
 use quorate_control::{Plan, Stored, Txn};
 use quorate_rds::clusters::model::{Cluster, Volume};

@@ -8,7 +8,7 @@ const REPLACE_AFTER_MS: u64 = 300_000;
 /// The configuration of the cluster controller.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AuroraConfig {
-    /// How long a node may be silent before its segments and its readers are rebuilt elsewhere.
+    /// How long a node may be unresponsive before its segments and its readers are rebuilt elsewhere.
     pub replace_after_ms: u64,
     /// Whether volumes' logs are archived and automated snapshots taken.
     pub backs_up: bool,

@@ -31,11 +31,12 @@ pub(super) fn plan_silence(world: &World, stored: &Stored<Cluster>) -> Option<Pl
     Some(change(world, stored, &record, &[], &what))
 }
 
-/// Removes a deleted member from the cluster once its node has released it, or is down. Such a node cleans up when it returns.
+/// Removes a deleted member from the cluster once its node has cleaned it up, or is down. A node that is down cleans up when it
+/// returns.
 pub(super) fn plan_departure(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let cluster = &stored.record;
     let gone = |(id, member): &(&String, &ClusterMember)| match &member.node {
-        // The node has already released the member, even if others were added since.
+        // A deleted member without a node has already been cleaned up, so remove it even if other members were added since.
         None => member.desired == MemberDesired::Deleted,
         Some(node) => !world.roster.is_alive(node) && records::may_let_go(cluster, id),
     };
@@ -64,7 +65,7 @@ pub(super) fn plan_departure(world: &World, stored: &Stored<Cluster>) -> Option<
     })
 }
 
-/// Gives a node to a member that has none, and another one to a reader whose node stays away or leaves the region.
+/// Places a member that has no node. Also moves a reader whose node has long been down, or is being decommissioned.
 pub(super) fn plan_placement(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let cluster = &stored.record;
     if cluster.desired != Desired::Running {
@@ -93,7 +94,7 @@ pub(super) fn plan_placement(world: &World, stored: &Stored<Cluster>) -> Option<
     None
 }
 
-/// Puts a member on a node, where it begins with nothing.
+/// Assigns a member to a node, where it starts without any local state.
 pub(super) fn place(member: &mut ClusterMember, node: NodeId, now: UnixMillis) {
     member.node = Some(node);
     member.address = None;
@@ -122,8 +123,8 @@ fn for_member(
     decide_placement(&places, None, &taken).or_else(|| decide_placement(&places, None, &[]))
 }
 
-/// A node for a member that loses the one it has: in a zone where the cluster has no member, in another zone, or at
-/// least another node.
+/// Chooses a new node for a member whose node is down or leaving. Prefers a zone without a member of the cluster, then another
+/// zone, then any other node.
 pub(super) fn elsewhere(world: &World, cluster: &Cluster, away: &NodeId) -> Option<NodeId> {
     let mut places = places(world, cluster);
     places.retain(|place| place.node != *away);

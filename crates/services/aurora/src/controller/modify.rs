@@ -11,7 +11,7 @@ use crate::controller::World;
 use crate::controller::cluster::{EventDraft, change};
 use crate::controller::rename::{rename_cluster, rename_member};
 
-/// The next change of a modification.
+/// Plans the next step of applying a cluster's pending modifications.
 pub(super) fn plan_modification(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     let cluster = &stored.record;
     if cluster.desired == Desired::Deleted {
@@ -53,7 +53,7 @@ fn take_token_logins(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     ))
 }
 
-/// Records a later minor version and restarts every member, which starts the recorded version.
+/// Records a later minor version in the cluster's settings, and restarts every member so that it runs that version.
 fn take_minor_version(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     use ClusterStatus::{Available, Modifying, Renaming, Upgrading};
     let cluster = &stored.record;

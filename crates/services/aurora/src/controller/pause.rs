@@ -14,8 +14,7 @@ use crate::decide::pause::{PauseFacts, decide_pauses};
 /// The time allowed for archiving a paused cluster's last records; far more than an archiver needs.
 const ARCHIVED_WITHIN_MS: u64 = 600_000;
 
-/// Whether the writer died while it paused, and left log records that cannot be archived until the next writer declares them
-/// durable.
+/// Whether the writer died while pausing, and left log records that cannot be archived until the next writer declares them durable.
 fn has_loose_end(world: &World, cluster: &Cluster) -> bool {
     let is_late = cluster
         .asleep_since()

@@ -78,7 +78,8 @@ pub(super) fn plan_restore(world: &World, stored: &Stored<Cluster>) -> Option<Pl
     }
 }
 
-/// Allocates the attempt's epochs: one for the target volume, and one for the source volume if that has no writer.
+/// Allocates the epochs for an attempt at a restore: one for the target volume, and one for the source volume if that has no
+/// writer.
 fn begin(
     world: &World,
     stored: &Stored<Cluster>,
@@ -105,7 +106,7 @@ fn with_attempt(cluster: &Cluster, restore: &ClusterRestore, attempt: Attempt) -
     }
 }
 
-/// Whether a transfer still reads a cluster's volume, which must be kept meanwhile.
+/// Whether a snapshot or restore still reads this cluster's volume, which must be kept meanwhile.
 pub(super) fn is_read(world: &World, cluster: &Cluster) -> bool {
     let mut restores = world.clusters.iter().filter_map(|other| {
         let restore = other.record.restore.as_ref()?;

@@ -23,7 +23,7 @@ const IDLE_POLL_EVERY: Duration = Duration::from_secs(10);
 pub struct AuroraController {
     config: ControllerConfig,
     aurora: AuroraConfig,
-    /// Whether there was nothing to decide about at the last poll.
+    /// Whether the controller's last poll planned no change, and found every cluster paused.
     idle: bool,
     /// The catalog's revision at the last poll.
     seen: Revision,

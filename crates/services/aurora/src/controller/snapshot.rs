@@ -74,8 +74,8 @@ pub(crate) fn plan_snapshot(world: &World, stored: &Stored<ClusterSnapshot>) -> 
     }
 }
 
-/// Prepares a volume for reading: adds to a transaction either a condition that its cluster is unchanged, or an epoch for opening
-/// it. The next writer gets a different epoch.
+/// Prepares a cluster's volume to be read by a snapshot or restore. Adds to `txn` either a condition that the cluster is unchanged,
+/// or an epoch for opening the volume. The next writer gets a different epoch.
 pub(super) fn open_reading(
     txn: Txn,
     cluster: &Stored<Cluster>,
@@ -92,7 +92,7 @@ pub(super) fn open_reading(
     (records::change_in(txn, cluster, &record), Some(own))
 }
 
-/// The nodes that could read a cluster's volume: those that hold its segments, the writer's last.
+/// The nodes that could copy a cluster's volume for a snapshot: those that hold its segments, with the writer's node last.
 pub(super) fn readers_of(world: &World, cluster: &Stored<Cluster>) -> Vec<NodeId> {
     let volume = world.volumes.get(&cluster.record.resource_id);
     let holders: BTreeSet<&NodeId> = volume.map(|v| v.record.nodes()).unwrap_or_default();

@@ -68,7 +68,8 @@ pub(super) fn plan_unwritable(world: &World, stored: &Stored<Cluster>) -> Option
     let volume = world.volumes.get(&cluster.resource_id);
     let unwritable =
         volume.and_then(|volume| unwritable_group(&volume.record, &world.roster.alive()));
-    // The writer's node is up but its engine is down: no reader may follow it, and no endpoint may route to it.
+    // While the volume is unwritable, a writer whose engine has exited must stop counting as serving. No reader may follow it, and
+    // no endpoint may route to it.
     let is_over = unwritable.is_some() && cluster.is_serving() && writer_gave_up(world, cluster);
     if unwritable == cluster.unwritable && !is_over {
         return None;

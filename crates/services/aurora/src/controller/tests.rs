@@ -1,4 +1,4 @@
-//! The controller's plans, carried out on a catalog in memory by agents that do what the records say.
+//! Tests of the controller's plans, on an in-memory catalog with fake agents that do what the records say.
 
 mod backups;
 mod failover;

@@ -35,7 +35,7 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Cluster>) -> Option<Pl
     };
     match decide_upgrade(&upgrade.major, days, saved)? {
         UpgradeStep::Save => save(world, stored, upgrade),
-        // A transfer that reads the volume expects the engine version in its own record.
+        // Wait while a snapshot or restore reads the volume: it expects the engine version in its own record.
         UpgradeStep::Change if is_read(world, cluster) => None,
         UpgradeStep::Change => {
             let record = entered(cluster, upgrade, UpgradeStage::Changing);
@@ -92,7 +92,7 @@ fn save(world: &World, stored: &Stored<Cluster>, upgrade: &ClusterUpgrade) -> Op
     let minute = minute.replace(['T', ':'], "-");
     let id = format!("rds:preupgrade-{}-{from}-to-{to}-{minute}", stored.id);
     if world.snapshots.iter().any(|other| other.id == id) {
-        // An upgrade that has just failed has used this name. The next minute gives another.
+        // The snapshot's name is taken, by an upgrade that has just failed. Wait for the next minute, which gives another name.
         return None;
     }
     let record = entered(cluster, upgrade, UpgradeStage::Saving(id.clone()));

@@ -16,7 +16,8 @@ use quorate_rds::model::{EventCategory, SnapshotStatus};
 
 const POLL_EVERY: Duration = Duration::from_secs(5);
 
-/// Removes snapshots marked for deletion, whenever this node's voter leads the catalog; until the future is dropped.
+/// Removes the cluster snapshots that are marked for deletion, whenever this node leads the catalog. Runs until the future is
+/// dropped.
 pub async fn run_snapshot_upkeep(
     replica: Arc<Replica>,
     archive: Option<Archive>,
@@ -86,7 +87,7 @@ async fn poll(
     Ok(all_done)
 }
 
-/// Removes a snapshot's objects, unless another one has them, too, then its record.
+/// Removes a snapshot's archive objects, unless another snapshot shares them, and then its record.
 async fn remove(
     replica: &Arc<Replica>,
     archive: Option<&Archive>,
@@ -112,7 +113,7 @@ async fn remove(
     Ok(())
 }
 
-/// The archive folders that only this snapshot uses. A snapshot without any attempt has none.
+/// The archive folders that only this snapshot uses. A snapshot that was never started has none.
 fn folders_alone(
     snapshot: &Stored<ClusterSnapshot>,
     all: &[Stored<ClusterSnapshot>],

@@ -110,7 +110,7 @@ fn plan_repair(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
                 &record,
                 &format!("group {index}: {}", told(&decision)),
             );
-            // One event for all groups that are repaired together.
+            // Emit one event for all protection groups that are repaired together.
             if let RepairDecision::Replace { away, by } = &decision
                 && stored.record.groups.iter().all(|it| it.sets.len() == 1)
                 && let Some(cluster) = world.cluster_of(&stored.id)

@@ -22,7 +22,7 @@ pub(crate) struct World {
     pub(crate) aurora: AuroraConfig,
     pub(crate) snapshots: Arc<Mirror<ClusterSnapshot>>,
     pub(crate) backups: Arc<Mirror<ClusterBackup>>,
-    /// By the resource id of their cluster.
+    /// The volumes, by the resource id of their cluster.
     pub(crate) volumes: Arc<Mirror<Volume>>,
     /// The newest format of volumes that every node reads.
     pub(crate) volume_format: u32,
@@ -79,7 +79,7 @@ impl World {
         snapshots.any(|Stored { record, .. }| record.status == SnapshotStatus::Creating)
     }
 
-    /// Whether a snapshot is being taken that somebody has asked for.
+    /// Whether a snapshot that a user requested is being taken of this cluster.
     pub(crate) fn is_backing_up(&self, resource_id: &str) -> bool {
         let mut snapshots = self.snapshots.indexed(resource_id);
         snapshots.any(|Stored { record, .. }| {

@@ -125,7 +125,8 @@ fn started(from: &NodeId, to: &NodeId) -> &'static str {
     }
 }
 
-/// The cluster's record with this writer at the next epoch. No engine serves at that epoch yet; unaffected readers keep running.
+/// The cluster's record with `writer` as its writer, at the next epoch. No engine serves at that epoch yet; unaffected readers keep
+/// running.
 fn next_epoch(world: &World, cluster: &Cluster, writer: &str, reason: &str) -> Cluster {
     let mut record = cluster.clone();
     record.epoch = cluster.epoch.next();

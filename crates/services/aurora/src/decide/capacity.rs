@@ -1,4 +1,4 @@
-//! The capacity that a serverless member gets. It grows at once, and shrinks after a calm spell.
+//! Decides a serverless member's capacity. It grows at once, and shrinks after a period of low load.
 
 use std::collections::VecDeque;
 
@@ -23,7 +23,7 @@ impl Default for Demand {
 }
 
 impl Demand {
-    /// Takes in one second's use of the capacity that was granted.
+    /// Records one second's CPU and memory use, under the capacity that was granted.
     pub fn note(&mut self, granted: Capacity, cpus: f64, memory_bytes: f64) {
         let steps =
             (cpus / Capacity::STEP.cpus()).max(memory_bytes / Capacity::STEP.memory_bytes() as f64);

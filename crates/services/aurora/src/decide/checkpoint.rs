@@ -1,13 +1,14 @@
-//! When a writer is asked for a checkpoint ahead of the engine's own schedule.
+//! Decides when to ask a writer for a checkpoint, ahead of the engine's own schedule.
 //!
-//! A checkpoint ships every changed page, and shortens only the start of an engine. A running reader takes over without a start.
+//! A checkpoint ships every changed page, and only shortens an engine's crash recovery. A running reader is promoted without that
+//! recovery.
 
 use quorate_rds::clusters::model::Cluster;
 
 /// Below this much WAL no checkpoint is needed, since it replays almost instantly. Without full-page writes, it may still change a
 /// few thousand pages.
 const REPLAY_BYTES_MIN: u64 = 1 << 20;
-/// A writer that logs less than this between two polls has time for a checkpoint.
+/// A writer that logs less than this between two polls counts as idle, so a checkpoint costs it little.
 const IDLE_BYTES_MAX: u64 = 32 << 10;
 
 /// The WAL that crash recovery would have to replay, as of one poll of a writer.
@@ -15,11 +16,11 @@ const IDLE_BYTES_MAX: u64 = 32 << 10;
 pub struct Backlog {
     /// Bytes of log since the last checkpoint.
     pub bytes: u64,
-    /// Whether the writer has replication slots. A running reader cannot take those over.
+    /// Whether the writer has replication slots. A reader that is promoted without a restart cannot take those over.
     pub has_slots: bool,
 }
 
-/// Whether a reader runs on another node than the writer, and no reader waits to start.
+/// Whether a running reader on another node could replace the writer without a restart, and no reader is waiting to start.
 #[must_use]
 pub fn has_successor(cluster: &Cluster) -> bool {
     let awake = || {

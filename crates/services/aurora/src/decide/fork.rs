@@ -15,7 +15,7 @@ pub struct ForkOf<'a> {
     pub volume: &'a str,
     /// The source volume's record.
     pub record: &'a Volume,
-    /// The id of the read view that pins the source's pages at the fork point.
+    /// The id of the read snapshot (view) that pins the source's pages at the fork point.
     pub view: u64,
     /// Each protection group's complete LSN at the fork point; not empty.
     pub complete: &'a BTreeMap<GroupIndex, Complete>,
@@ -75,7 +75,7 @@ pub fn may_share<'v>(source: &str, volumes: impl Iterator<Item = &'v Volume>) ->
     sharing.count() < CLONES_MAX
 }
 
-/// The volume with empty segments in place of those that were to be forked.
+/// The clone's volume record for a full copy: it has empty segments instead of those that were to be forked from the source.
 #[must_use]
 pub fn unfork(volume: &Volume) -> Volume {
     let mut after = volume.clone();
@@ -154,7 +154,8 @@ mod tests {
             "of the copy that took another one's place"
         );
         assert_eq!(origin.groups[1].copies[&0], 0);
-        // A group is not forked yet: an earlier attempt's segments do not count, and three new ones are no write quorum.
+        // The protection group does not count as forked yet. An earlier attempt's segments do not count, and three new ones are no
+        // write quorum.
         assert!(!first.is_forked(0));
         let mut made = first.clone();
         made.groups[0].made.extend([6, 7, 8]);

@@ -25,16 +25,15 @@ fn moved<S>(to: S, message: &str, category: EventCategory) -> Option<Move<S>> {
     })
 }
 
-/// Whether the engine has the master password of the settings. A cluster without a writer has nobody to give it to: the
-/// next writer takes it before it serves.
+/// Whether the writer has the master password in the cluster's settings. True without a writer: the next one applies the password
+/// before it serves.
 #[must_use]
 pub fn credentials_in_force(cluster: &Cluster) -> bool {
     let wanted = cluster.settings.master_verifier.fingerprint();
     cluster.writer.is_none() || !cluster.created || cluster.credentials_applied == Some(wanted)
 }
 
-/// Whether every engine is stopped that can be: members whose node is away count as stopped, since their node stops them
-/// when it returns.
+/// Whether all engines have stopped. Members on unreachable nodes count as stopped, since their node stops them when it returns.
 #[must_use]
 pub fn all_stopped(cluster: &Cluster, alive: &BTreeSet<NodeId>) -> bool {
     cluster.members.values().all(|member| {

@@ -1,8 +1,9 @@
 //! Decides an agent's next step for a member on its node.
 //!
 //! Invariants
-//! - An engine that writes runs only over a mount of the record's epoch.
-//! - A volume is opened once at an epoch: when mount or engine end, the agent gives up and the controller decides.
+//! - A writer's engine runs only on a mount that was opened at the cluster's current epoch.
+//! - A volume is opened at most once per epoch. When the mount or the engine exits, the agent gives that epoch up, and the
+//!   controller decides what follows.
 
 use quorate_base::Epoch;
 use quorate_rds::model::Desired;
@@ -16,13 +17,13 @@ pub struct MemberFacts {
     pub deleted: bool,
     /// Whether the member is serverless and paused.
     pub paused: bool,
-    /// Whether the member writes.
+    /// Whether the member is the cluster's writer.
     pub writes: bool,
     /// The cluster's epoch.
     pub epoch: Epoch,
-    /// Whether the volume holds an engine's files.
+    /// Whether the volume has been initialized with an engine's files.
     pub created: bool,
-    /// Whether the writer accepts connections, for readers.
+    /// Whether the cluster's writer accepts readers' replication connections.
     pub writer_serves: bool,
     /// Whether the volume is unwritable. Readers then serve from it as it is.
     pub unwritable: bool,
@@ -30,15 +31,15 @@ pub struct MemberFacts {
     pub mount: MountFacts,
     /// The engine.
     pub engine: EngineFacts,
-    /// Whether an engine has ended by itself over this mount.
+    /// Whether an engine has exited unexpectedly since the volume was mounted.
     pub crashed: bool,
-    /// The epoch at which mount or engine ended for good.
+    /// The last epoch at which the writer's mount or engine exited. This node never reopens the volume at that epoch.
     pub gave_up: Option<Epoch>,
     /// Whether a restart was ordered.
     pub reboot: bool,
     /// Whether the data is being brought to another major version, and no server is to start on it.
     pub upgrades: bool,
-    /// Whether its reading engine can become the writer without a restart.
+    /// Whether the member's running reader can be promoted to writer without a restart.
     pub promotable: bool,
 }
 
@@ -62,7 +63,7 @@ pub enum MountFacts {
         /// The epoch at which the volume was opened.
         at: Epoch,
     },
-    /// The process has ended by itself.
+    /// The mount process has exited unexpectedly.
     Ended,
 }
 
@@ -77,7 +78,7 @@ pub enum EngineFacts {
     Reads,
 }
 
-/// The next step.
+/// The agent's next reconcile step for an Aurora member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberStep {
     /// End the engine, then the mount.
@@ -99,11 +100,11 @@ pub enum MemberStep {
     Seal,
     /// Promote the running reader to writer, once its mount has fenced the old writer.
     Promote,
-    /// Stop the reader's engine, and serve the files of the volume that its mount has opened for writing.
+    /// Stop the reader's engine, and switch its mount to the volume that it has already opened for writing.
     Remount,
-    /// Open a view of the volume.
+    /// Mount a read snapshot (view) of the volume, for a reader.
     MountReader,
-    /// Make an engine's files.
+    /// Initialize an empty database on the volume.
     Initialize,
     /// Start an engine that writes.
     StartWriter,
@@ -115,7 +116,7 @@ pub enum MemberStep {
     Upgrade,
     /// Supervise the running engine.
     Supervise,
-    /// Something else has to happen first.
+    /// Nothing can be done until something changes; the text says what.
     Wait(&'static str),
 }
 

@@ -1,6 +1,6 @@
-//! When serverless members pause and resume, other than for a connection.
+//! Decides when serverless members pause and resume, except for resuming on a client's connection.
 //!
-//! Invariant: the writer pauses only with all readers, and resumes when any member is awake.
+//! Invariant: the writer pauses only together with all readers, and resumes when any member is awake.
 
 use std::collections::BTreeSet;
 
@@ -9,8 +9,7 @@ use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterStatus, Pause,
 use quorate_rds::clusters::records;
 use quorate_rds::model::{Desired, MemberState, Status};
 
-/// The minimum time that a resumed member stays awake. A report of idleness may be from before the connection that a member was
-/// resumed for.
+/// The minimum time that a resumed member stays awake. Its last idleness report may predate the connection that resumed it.
 const AWAKE_MS_MIN: u64 = 2_000;
 
 /// The inputs for deciding a cluster's pauses.
@@ -19,7 +18,7 @@ pub struct PauseFacts<'a> {
     pub cluster: &'a Cluster,
     /// The nodes that renew their sessions.
     pub alive: &'a BTreeSet<NodeId>,
-    /// The nodes that are to leave the region.
+    /// The nodes that are being decommissioned.
     pub leaving: &'a BTreeSet<NodeId>,
     /// Whether a member's agent reports it as idle.
     pub is_idle: &'a dyn Fn(&ClusterMember) -> bool,
@@ -65,7 +64,7 @@ fn is_needed(facts: &PauseFacts<'_>, name: &str) -> bool {
                 || cluster.pending.upgrade.is_some()))
 }
 
-/// Connections stop waiting for a member that runs, or that cannot start.
+/// Clears the resuming state of a member that runs or cannot start, so that connections stop waiting for it.
 fn end_resuming(facts: &PauseFacts<'_>) -> Option<Cluster> {
     let cluster = facts.cluster;
     let (name, _) = cluster.members.iter().find(|(_, member)| {

@@ -6,8 +6,8 @@ use quorate_base::NodeId;
 use quorate_rds::clusters::model::{Group, Volume};
 use quorate_volume::protocol::{GroupIndex, WRITE_QUORUM};
 
-/// The first group that takes no writes: of one of its sets, fewer than a write quorum of segments lie on nodes that are
-/// alive.
+/// The first protection group that cannot take writes, because one of its quorum sets lacks a write quorum of segments on live
+/// nodes.
 #[must_use]
 pub fn unwritable_group(volume: &Volume, alive: &BTreeSet<NodeId>) -> Option<GroupIndex> {
     let mut groups = (0..).map(GroupIndex).zip(&volume.groups);
@@ -29,7 +29,7 @@ mod tests {
     use super::*;
     use quorate_rds::clusters::model::SegmentPlace;
 
-    /// A set of six with these copies, each on the node of its number.
+    /// A quorum set of six segments with these copy numbers, each on the node of that number.
     fn set(copies: [u32; 6]) -> Vec<SegmentPlace> {
         let place = |copy| SegmentPlace {
             copy,

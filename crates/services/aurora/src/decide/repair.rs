@@ -18,12 +18,12 @@ use crate::decide::segments::SegmentNode;
 pub struct RepairFacts<'a> {
     /// Every node of the region.
     pub nodes: &'a [SegmentNode],
-    /// How long a node has been without a session; for ever, if it is to leave the region.
+    /// How long a node has been without a session; the maximum for a node that is being decommissioned.
     pub silent_ms: &'a dyn Fn(&NodeId) -> u64,
     /// A segment's membership and health, as its node reports them.
     pub health: &'a dyn Fn(&SegmentPlace) -> Option<(MembershipEpoch, SegmentHealth)>,
-    /// Whether the writer of the cluster's present epoch says that the set with the replacement segment has caught up, under the
-    /// group's present membership. Only that writer can know: an older writer's records may lie on the old set's quorum alone.
+    /// Whether the current epoch's writer reports that the replacement segment has caught up, under the group's current membership.
+    /// Only that writer can know: an older writer's records may be stored only on a quorum of the old segments.
     pub filled: bool,
     /// How long a node may be silent before its segments are rebuilt elsewhere.
     pub replace_after_ms: u64,
@@ -36,7 +36,7 @@ pub enum RepairDecision {
     Leave,
     /// Begin to replace a segment, by adding a second quorum set that has `by` in its place.
     Replace {
-        /// The segment whose node is away.
+        /// The segment to replace, whose node is down.
         away: SegmentPlace,
         /// The segment that is to take its place.
         by: SegmentPlace,
@@ -113,7 +113,7 @@ fn under_way(
     }
 }
 
-/// The group after a decision, at the next membership epoch. None when nothing changes.
+/// The protection group after applying a repair decision, at the next membership epoch. None if nothing changes.
 #[must_use]
 pub fn apply_repair(group: &Group, decision: &RepairDecision) -> Option<Group> {
     let mut after = group.clone();

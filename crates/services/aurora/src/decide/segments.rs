@@ -21,9 +21,9 @@ pub struct SegmentNode {
     pub segments: usize,
 }
 
-/// Places a group: two segments in each of three zones, on two nodes of the zone when two are alive, else on one. A zone
-/// that is away gets its two all the same, and has them filled when it returns. None when there are fewer than three
-/// zones, or too few nodes alive for the group to take writes.
+/// Places a protection group: two segments in each of three zones, on two nodes of the zone if two are alive, else on one. A zone
+/// that is down still gets its two, which are filled when it returns. None if there are fewer than three zones, or too few live
+/// nodes for a write quorum.
 #[must_use]
 pub fn decide_group(nodes: &[SegmentNode]) -> Option<Vec<SegmentPlace>> {
     let mut zones: BTreeMap<ZoneName, Vec<&SegmentNode>> = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! Decides when a MySQL reader starts a replacement engine on a newer view, and when its old engine stops.
+//! Decides when a MySQL reader starts a replacement engine on a newer snapshot (view) of the volume, and when its old engine stops.
 
 use std::time::Duration;
 
@@ -13,11 +13,11 @@ const DRAIN_MIN: Duration = Duration::from_secs(3);
 pub struct SuccessorFacts {
     /// The size of the reader's locally written pages (its overlay).
     pub overlay_bytes: u64,
-    /// The overlay's size when the present engine took over from its predecessor.
+    /// The size of the reader's locally written pages (its overlay) when the current engine took over from the previous one.
     pub first_bytes: u64,
-    /// `aurora_overlay_bytes`.
+    /// The limit on the reader's locally written pages: the setting `aurora_overlay_bytes`.
     pub bytes_max: u64,
-    /// The time since a second engine last failed.
+    /// The time since a replacement engine of this reader last failed.
     pub since_failure: Option<Duration>,
 }
 
@@ -34,7 +34,7 @@ pub fn is_successor_due(facts: SuccessorFacts) -> bool {
 pub struct DrainFacts {
     /// The time since the catalog switched the reader to its replacement engine.
     pub elapsed: Duration,
-    /// `aurora_drain_ms`.
+    /// How long idle sessions may stay on the draining engine: the setting `aurora_drain_ms`.
     pub drain_time: Duration,
     /// Whether a user is connected.
     pub has_clients: bool,

@@ -16,14 +16,14 @@ pub const RETRY_AFTER_MS: u64 = 1_000;
 /// How long a snapshot or restore may wait for its preconditions.
 pub const READY_WAIT_MS: u64 = 600_000;
 
-/// The observed state of a transfer.
+/// The observed state of a snapshot or restore, which copies a volume's pages.
 #[derive(Debug, Clone)]
 pub struct TransferFacts<'a> {
-    /// The present or last attempt.
+    /// The current or last attempt to copy the volume.
     pub attempt: Option<&'a Attempt>,
-    /// When the copy was asked for.
+    /// When the snapshot or restore was requested.
     pub asked_at: UnixMillis,
-    /// The nodes that could run the transfer, the best first; alive or not.
+    /// The nodes that could run the snapshot or restore, the best first, whether or not they are alive.
     pub nodes: &'a [NodeId],
     /// The nodes that renew their sessions.
     pub alive: &'a BTreeSet<NodeId>,
@@ -33,25 +33,25 @@ pub struct TransferFacts<'a> {
     pub now: UnixMillis,
 }
 
-/// The next step of a transfer.
+/// The controller's next step for a snapshot or restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TransferDecision {
-    /// An attempt is running, or the transfer is waiting.
+    /// An attempt at the snapshot or restore is running, or it must wait before the next attempt.
     Wait,
-    /// The attempt has ended, for this reason.
+    /// The current attempt at the snapshot or restore has ended, for this reason.
     Over(String),
-    /// This node makes this attempt.
+    /// Start a new attempt at the snapshot or restore on a node.
     Begin {
         /// The node.
         node: NodeId,
-        /// The attempt's number.
+        /// The sequence number of the attempt at the snapshot or restore.
         number: u32,
     },
-    /// The transfer has failed permanently, for this reason.
+    /// The snapshot or restore has failed permanently, for this reason.
     Fail(String),
 }
 
-/// Decides a transfer's next step.
+/// Decides the next step of a snapshot or restore: wait, start or end an attempt, or fail.
 #[must_use]
 pub fn decide_transfer(facts: &TransferFacts<'_>) -> TransferDecision {
     if let Some(attempt) = facts.attempt.filter(|attempt| attempt.is_open()) {
@@ -85,12 +85,12 @@ pub fn decide_transfer(facts: &TransferFacts<'_>) -> TransferDecision {
     }
 }
 
-/// How a cluster's volume can be read with all that was acknowledged.
+/// How a snapshot or restore can read a cluster's volume with all acknowledged writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadingWay {
     /// The volume is read while its writer runs, which sends the complete LSN to the segments.
     BesideWriter,
-    /// There is no writer, so the transfer first opens the volume at its own epoch.
+    /// There is no writer, so the snapshot or restore first opens the volume at an epoch of its own.
     AtOwnEpoch,
     /// The volume cannot be read yet.
     NotYet,

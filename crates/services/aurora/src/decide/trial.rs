@@ -18,7 +18,8 @@ use quorate_volume::protocol::{Lsn, PageId};
 pub const TRIAL_MAX_MS: u64 = 24 * 3_600_000;
 /// Time from the start of a trial restore that did not pass to the start of the next one.
 pub const REPEAT_AFTER_MS: u64 = 600_000;
-/// Trial restores in a row without a pass, after which abandoned ones raise an alarm and the normal interval applies again.
+/// After this many consecutive trial restores without a pass, abandoned ones raise an alarm too, and the normal interval applies
+/// again.
 pub const MISSES_MAX: u32 = 4;
 
 /// The inputs for scheduling a cluster's trial restores.
@@ -57,7 +58,7 @@ pub enum TrialDecision {
     Abandon(String),
     /// A trial restore begins.
     Begin {
-        /// The node that runs it.
+        /// The node that runs the trial restore.
         node: NodeId,
         /// The identifier of the base snapshot to restore.
         base: String,
@@ -113,7 +114,8 @@ fn choose_base(facts: &TrialFacts<'_>) -> Option<String> {
     Some(newest.id.clone())
 }
 
-/// Whether a base snapshot is newer than that of the last failed trial restore. An idle volume's LSN cannot tell them apart.
+/// Whether a base snapshot is newer than the one whose trial restore failed last. It compares times, since an idle volume's
+/// snapshots have the same LSN.
 #[must_use]
 pub fn is_trusted(backup: &ClusterBackup, base: &Base<Lsn>) -> bool {
     Some(base.at) > backup.trials.failed_base_at
@@ -124,13 +126,13 @@ pub fn is_trusted(backup: &ClusterBackup, base: &Base<Lsn>) -> bool {
 pub enum TrialLog {
     /// The log is archived, in these sequences of files.
     Archived(Vec<LogRun>),
-    /// The archiver has not come that far.
+    /// The log archiver has not reached the needed LSN yet.
     NotYet,
     /// The base snapshot's log chain ended before the needed LSN.
     Never,
 }
 
-/// Finds the log from a base's LSN up to `to`.
+/// Finds the archived log from a base snapshot's LSN up to `to`.
 #[must_use]
 pub fn decide_log(backup: &ClusterBackup, base: Lsn, to: Lsn) -> TrialLog {
     match backup.chains.iter().rfind(|chain| chain.after() <= base) {
@@ -146,7 +148,7 @@ pub fn decide_log(backup: &ClusterBackup, base: Lsn, to: Lsn) -> TrialLog {
 /// The pages that a trial restore found equal to the live volume's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Compared {
-    /// The LSN at which they were compared.
+    /// The LSN at which the restored pages were compared with the volume's.
     pub lsn: Lsn,
     /// The number of compared pages, excluding all-zero pages.
     pub pages: u64,
@@ -159,7 +161,7 @@ pub struct Compared {
 /// The result of a trial restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TrialOutcome {
-    /// The pages are equal.
+    /// The restored pages equal the live volume's.
     Passed(Compared),
     /// An object is missing or damaged, or the pages differ.
     Failed(String),
@@ -246,8 +248,8 @@ fn pass_message(trial: &ClusterTrial, compared: &Compared, took_ms: u64) -> Stri
     )
 }
 
-/// Ends the chain of archived log that a failed trial restore read, unless it has ended. The archiver gets a new attempt, which
-/// begins the next chain without the pause that follows a failure of its own.
+/// Ends the chain of archived log that a failed trial restore read, unless it has already ended. The archiver restarts and begins a
+/// new chain at once, without the backoff that follows its own failures.
 fn restart_chain(backup: &mut ClusterBackup, trial: &ClusterTrial, why: &str, now: UnixMillis) {
     let open = backup.open_chain();
     let was_read = open.is_some_and(|chain| Some(chain.after()) <= trial.image.lsn);

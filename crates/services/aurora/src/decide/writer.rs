@@ -13,16 +13,16 @@ use quorate_base::NodeId;
 use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterOrder, MemberDesired, Pause};
 use quorate_rds::model::Desired;
 
-/// The inputs of the decision: one consistent snapshot of the catalog and the leader's sessions.
+/// The inputs for choosing a cluster's writer: one consistent snapshot of the catalog and of the nodes' sessions.
 #[derive(Debug, Clone)]
 pub struct WriterFacts<'a> {
     /// The cluster.
     pub cluster: &'a Cluster,
     /// The nodes that renew their sessions.
     pub alive: &'a BTreeSet<NodeId>,
-    /// The nodes that are to leave the region.
+    /// The nodes that are being decommissioned.
     pub leaving: &'a BTreeSet<NodeId>,
-    /// Whether the writer's agent reports, of the present epoch, that mount or engine ended for good.
+    /// Whether the writer's agent reports that its mount or engine exited at the current epoch, and will not restart at that epoch.
     pub writer_gave_up: bool,
     /// Whether every protection group has a write quorum of segments on nodes that were heard of and are alive.
     pub writable: bool,
@@ -45,17 +45,18 @@ pub enum WriterDecision {
         /// The reason for this decision, in a few words.
         reason: &'static str,
     },
-    /// The writer mounts again where it is, at the next epoch.
+    /// The writer remounts the volume on the same node, at the next epoch.
     Remount {
         /// The reason for this decision, in a few words.
         reason: &'static str,
     },
-    /// The writer's node is lost and nobody else can take over: the writer is made on another node, at the next epoch.
+    /// The writer's node is lost and no reader can take over, so the writer is recreated on another node, at the next epoch.
     PlaceAnew {
         /// The reason for this decision, in a few words.
         reason: &'static str,
     },
-    /// The requested failover no longer has a target.
+    /// Drop the user's failover request, because it cannot be carried out: there is no writer, no write quorum, or no running
+    /// target reader.
     DropOrder,
 }
 
@@ -65,7 +66,7 @@ const DELETED: &str = "the writer is being deleted";
 const ORDERED: &str = "a user asked for it";
 const LEAVES: &str = "the writer's node is leaving the region";
 
-/// Decides who writes.
+/// Decides whether to keep, remount or replace a cluster's writer.
 #[must_use]
 pub fn decide_writer(facts: &WriterFacts<'_>) -> WriterDecision {
     let cluster = facts.cluster;
@@ -82,7 +83,7 @@ pub fn decide_writer(facts: &WriterFacts<'_>) -> WriterDecision {
     let Some(writer) = writer else {
         return first_writer(facts);
     };
-    // A paused writer is replaced when it is needed again, so that a lost zone wakes nobody.
+    // A paused writer is replaced only when it is needed again, so that the loss of a zone resumes no cluster.
     let Some(node) = writer.node.as_ref().filter(|_| !writer.is_paused()) else {
         return WriterDecision::Stay;
     };
@@ -144,8 +145,8 @@ fn first_writer(facts: &WriterFacts<'_>) -> WriterDecision {
         })
 }
 
-/// The reader that takes over: one that runs before one that does not, the lowest tier, the largest class, the first
-/// by name. With `only`, that one or none.
+/// Chooses the reader to promote: a running one first, then the lowest promotion tier, the largest class, and the first by name.
+/// With `only`, that reader or none.
 fn best_reader<'a>(
     facts: &WriterFacts<'a>,
     only: Option<&str>,

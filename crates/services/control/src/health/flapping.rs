@@ -23,7 +23,7 @@ pub(super) enum Link {
     Usable,
     /// This host's link is down again, or the other hosts are down.
     Suspect,
-    /// The others have confirmed that the outages were this host's.
+    /// The other voters have confirmed that the repeated link outages were this host's.
     Flapping,
 }
 
@@ -63,7 +63,8 @@ impl FlapWatch {
 mod tests {
     use super::*;
 
-    /// Rounds: `.` silent, `s` steady, `u` unsteady. Verdicts: `-` usable, `?` suspect, `F` flapping.
+    /// Runs health check rounds in which the peers are `.` silent, `s` steady or `u` unsteady. Returns the link's verdicts: `-`
+    /// usable, `?` suspect, `F` flapping.
     fn verdicts(rounds: &str) -> String {
         let mut watch = FlapWatch::default();
         let peers = rounds.chars().map(|round| match round {

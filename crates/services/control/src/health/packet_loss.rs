@@ -24,7 +24,7 @@ pub(super) async fn loses_packets(peers: Vec<SocketAddr>) -> bool {
 }
 
 fn are_all_lossy(lost_by_link: &[usize]) -> bool {
-    // A single link does not show which end is at fault.
+    // Require loss on several links: a single link does not show which end is at fault.
     lost_by_link.len() > 1
         && lost_by_link
             .iter()

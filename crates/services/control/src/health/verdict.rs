@@ -47,10 +47,10 @@ pub(super) struct PeerProbe {
     pub(super) has_local_fault: Option<bool>,
     /// Whether the peer's latest reply, in any health check round, reported no local fault.
     pub(super) was_sound: bool,
-    /// Whether its answers took long enough for a packet to have been lost.
+    /// Whether the peer's answers took long enough for a packet to have been lost.
     pub(super) is_slow: bool,
     pub(super) large_call_passed: bool,
-    /// Whether it said that it cannot connect to this node.
+    /// Whether the peer reported that it cannot connect to this node.
     pub(super) cannot_connect: bool,
     /// The lease state that the peer reported; none without an answer.
     pub(super) standing: Option<Standing>,
@@ -120,7 +120,7 @@ pub(super) struct Debounce {
 }
 
 impl Debounce {
-    /// Takes in a health check round's result. True if the verdict has changed.
+    /// Records a health check round's result. Returns true if the node's verdict has flipped between healthy and faulty.
     pub(super) fn flips(&mut self, is_faulty: bool) -> bool {
         if is_faulty == self.is_faulty {
             self.contrary_rounds = 0;

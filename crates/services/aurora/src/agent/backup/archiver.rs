@@ -35,9 +35,9 @@ use crate::agent::transfer::TransferError;
 const POLL_EVERY: Duration = Duration::from_secs(1);
 /// The interval for renewing the hold that makes segments retain unarchived log.
 const HOLD_EVERY: Duration = Duration::from_secs(2);
-/// The hold's renewal interval while the cluster is paused. Segments keep a hold for a minute.
+/// The interval for renewing the segments' hold on unarchived log while the cluster is paused. Segments keep a hold for a minute.
 const ASLEEP_HOLD_EVERY: Duration = Duration::from_secs(25);
-/// How long uploads to the archive may fail before another node tries.
+/// How long uploads of log may fail before another node takes over the archiving.
 const STORE_WITHIN: Duration = Duration::from_secs(30);
 
 struct Archiver<'a> {
@@ -50,16 +50,16 @@ struct Archiver<'a> {
     spool: Spool,
     /// Up to where the log is archived.
     stored: Lsn,
-    /// The LSN up to which the log was read.
+    /// The LSN up to which the archiver has read the log from the segments.
     read: Lsn,
-    /// An LSN and a time: all writes that were acknowledged before that time are at or below the LSN.
+    /// An LSN and a time, such that all writes acknowledged before that time are at or below the LSN.
     bound: Option<(Lsn, UnixMillis)>,
     /// Pairs of an LSN that has been read, and the time before which it covers all acknowledged writes. They advance the
     /// restorable time once archived.
     claims: VecDeque<(Lsn, UnixMillis)>,
     /// Every write acknowledged before this time is archived.
     until: UnixMillis,
-    /// When the catalog was last updated.
+    /// When this archiver last updated the backup's record in the catalog.
     told: Instant,
     held: Option<Instant>,
     /// When uploads to the archive began to fail.
@@ -88,7 +88,7 @@ pub(super) async fn archive_log(
 }
 
 impl<'a> Archiver<'a> {
-    /// Resumes from the archived position in the catalog, or begins a backup chain if there is none.
+    /// Resumes log archiving from the position in the catalog. Without one, begins a new gapless log chain.
     async fn begin(
         host: &'a Arc<AuroraHost>,
         resource_id: &'a str,
@@ -144,7 +144,8 @@ impl<'a> Archiver<'a> {
         Ok(archiver)
     }
 
-    /// Stores an empty first file. If that fails, no chain begins and segments hold no log.
+    /// Begins a log chain by uploading an empty first file. If that fails, no chain begins and segments retain no log for
+    /// archiving.
     async fn begin_chain(&mut self, now: UnixMillis) -> Result<(), TransferError> {
         let begin = TimeMark {
             lsn: self.read,
@@ -220,7 +221,7 @@ impl<'a> Archiver<'a> {
                 return Ok(());
             }
         };
-        // Both LSNs cover all writes acknowledged before the earlier timestamp, so keep the lower one.
+        // The old and the new LSN bound both cover all writes acknowledged before the old bound's time, so keep the lower LSN.
         self.bound = match (self.bound, complete.bound) {
             (Some((bound, at)), Some(newer)) => Some((bound.min(newer), at)),
             (bound, newer) => bound.or(newer.map(|newer| (newer, asked_at))),

@@ -1,11 +1,11 @@
 //! Continuous archiving of the volumes' logs.
 //!
 //! Invariants
-//! - A run of the agent claims an attempt in the catalog before it stores anything; no other run continues that attempt.
+//! - An agent process claims an archiving attempt in the catalog before it stores anything. No other process continues that
+//!   attempt.
 //! - An archived log file becomes part of the backup only when the catalog records it, after its upload. The next file follows it
 //!   without a gap.
-//! - Segments retain a bounded amount of log for the archive: an archiver that lags too far releases its hold, and records the
-//!   gap.
+//! - Segments retain a bounded amount of log for the archive. An archiver that lags too far releases that log, and records the gap.
 
 mod archiver;
 mod run;

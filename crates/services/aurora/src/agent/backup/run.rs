@@ -1,4 +1,4 @@
-//! The loop: a task for each log that is this node's to archive.
+//! The loop that runs one task for each volume whose log this node must archive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::agent::transfer::TransferError;
 const POLL_EVERY: Duration = Duration::from_secs(1);
 const ENDED: &str = "the archiver ended";
 
-/// Runs this node's archiving attempts forever, and cancels superseded ones.
+/// Runs the log archivers that the catalog assigns to this node, forever, and cancels superseded ones.
 pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
     let mut wakeup = host
         .base
@@ -93,7 +93,7 @@ async fn attempt(host: Arc<AuroraHost>, resource_id: String, number: u32) {
     } else {
         tracing::warn!(volume = %resource_id, number, %error, "the log cannot be archived here");
     }
-    // End the attempt even if it seems superseded: a transaction whose reply was lost looks the same.
+    // Mark the archiving attempt as ended even if it seems superseded: a transaction whose reply was lost looks the same.
     end(host, resource_id, number, &error.to_string()).await;
 }
 
@@ -108,7 +108,7 @@ async fn end(host: Arc<AuroraHost>, resource_id: String, number: u32, why: &str)
 }
 
 impl AuroraHost {
-    /// Applies `change` to this node's attempt, retrying without limit. Returns the resulting attempt.
+    /// Applies `change` to this node's attempt to archive a volume's log, retrying without limit. Returns the resulting attempt.
     async fn change_archiver(
         &self,
         resource_id: &str,

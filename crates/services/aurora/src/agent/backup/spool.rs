@@ -13,11 +13,11 @@ use tokio::time::Instant;
 
 use crate::agent::transfer::TransferError;
 
-/// Once a file has this many bytes, it is closed at the next timestamp entry.
+/// Once a spooled log file has this many bytes, it is closed at the next timestamp entry.
 const FILE_BYTES: u64 = 16 << 20;
 /// The most files per folder. Archived log is deleted a folder at a time.
 const FOLDER_FILES_MAX: u64 = 512;
-/// Bytes of log that wait for the archive at most.
+/// The most bytes of spooled log that may await upload to the archive.
 const WAITING_BYTES_MAX: u64 = 1 << 30;
 
 /// A complete file that awaits upload.
@@ -46,7 +46,7 @@ pub(super) struct Spool {
     folder: u32,
     open: Option<Open>,
     pub(super) waiting: VecDeque<Waiting>,
-    /// The last timestamp. Timestamps never decrease within an attempt.
+    /// The last timestamp written into the spooled log. Timestamps never decrease while one archiver runs.
     last: UnixMillis,
 }
 

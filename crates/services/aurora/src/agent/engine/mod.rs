@@ -1,6 +1,6 @@
-//! The engine of a member: everything in which PostgreSQL and MySQL differ, and nothing else.
+//! The engine-specific part of a cluster's member: everything in which PostgreSQL and MySQL differ, and nothing else.
 //!
-//! The rest of the agent knows mounts, epochs and what a member is to do; it asks here for an engine that does it.
+//! The rest of the agent handles mounts, epochs and roles, and asks this module for an engine in a given role.
 
 mod functions;
 mod mysql;

@@ -1,5 +1,5 @@
-//! MySQL or MariaDB as a cluster's engine. A reader recovers over its view of the volume, finds the writer's binlog position
-//! there, and replicates from it by GTID.
+//! MySQL or MariaDB as a cluster's engine. A reader runs crash recovery on a snapshot (view) of the volume, finds the writer's
+//! binlog position there, and replicates from it by GTID.
 //!
 //! The binlog is on the volume, and a writer sends only durable events. So a replica of one writer can continue from the next
 //! writer's binlog.
@@ -38,7 +38,7 @@ use crate::agent::member::Member;
 
 /// The timeout for applying the relay log in a promotion. A promotion that needs longer continues in the next step.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(30);
-/// MySQL's files are made for one value of this parameter, and it starts with no other.
+/// The MySQL parameter that is fixed when the data is initialized. The server starts with no other value.
 const LOWER_CASE: &str = "lower_case_table_names";
 /// The default of `lower_case_table_names`: names are stored as written.
 const AS_WRITTEN: &str = "0";

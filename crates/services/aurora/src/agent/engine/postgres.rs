@@ -29,7 +29,7 @@ use crate::decide::checkpoint::Backlog;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a server may take to read its configuration again.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a reader may take to reach a newer view. A query may hold up its replay for 30 s.
+/// How long a reader may take to replay the WAL up to a newer snapshot (view) of the volume. A query may block its replay for 30 s.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(120);
 /// The timeout for a reader's promotion. Beyond it, a restart with crash recovery is faster.
 const PROMOTION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -71,8 +71,8 @@ impl ClusterEngine for Postgres {
 
     async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
         let mut tools = member.postgres_tools(assignment)?;
-        // Use small WAL segments only from format 2 on: a node of an earlier release could not upgrade such a database's major
-        // version.
+        // Use small WAL segments only from volume format 2 on: a node of an earlier release could not upgrade such a database's
+        // major version.
         if member.layout(assignment)?.format >= FORMAT_2 {
             tools = tools.with_segment_bytes(SEGMENT_BYTES);
         }
@@ -358,7 +358,7 @@ impl Member {
         Ok(server.falls_short(&floors).await?)
     }
 
-    /// The configuration of a server of a later version while no client reaches it.
+    /// The configuration of a major upgrade's target PostgreSQL server, while clients cannot reach it.
     fn later_postgres(
         &self,
         assignment: &Assignment,

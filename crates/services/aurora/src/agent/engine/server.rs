@@ -28,7 +28,7 @@ pub(in crate::agent) struct Engine {
     pub(in crate::agent) server: Server,
     /// The role that the engine was started in.
     pub(in crate::agent) part: Part,
-    /// Whether the engine was demoted while it ran, and must restart before it follows.
+    /// Whether the writer's engine was made read-only while running, and must restart before it replicates from a new primary.
     pub(in crate::agent) is_demoted: bool,
     /// Digest of the parameters that the engine was last given.
     pub(in crate::agent) digest: String,
@@ -42,9 +42,9 @@ pub(in crate::agent) struct Engine {
 /// A server process.
 #[derive(Clone)]
 pub(in crate::agent) struct Server {
-    /// The operations of every SQL server.
+    /// The server's interface that is common to all SQL databases.
     pub(in crate::agent) sql: Arc<dyn SqlServer>,
-    /// The operations of a cluster's member.
+    /// The server's interface as a member of an Aurora cluster.
     pub(in crate::agent) cluster: Arc<dyn ClusterServer>,
     /// The operations of an engine whose readers share the writer's files.
     pub(in crate::agent) sharing: Option<Arc<dyn SharingServer>>,
@@ -52,7 +52,7 @@ pub(in crate::agent) struct Server {
     pub(in crate::agent) replaceable: Option<Arc<dyn ReplaceableServer>>,
 }
 
-/// A running reader that must be replaced by a second server to get a newer view of the volume.
+/// A running reader that cannot switch to a newer snapshot (view) of the volume in place. A second server must replace it.
 #[async_trait]
 pub(in crate::agent) trait ReplaceableServer: Send + Sync {
     /// How far the reader has applied the writer's log.
@@ -66,7 +66,7 @@ pub(in crate::agent) trait ReplaceableServer: Send + Sync {
 /// A running server of an engine whose readers use physical replication.
 #[async_trait]
 pub(in crate::agent) trait SharingServer: Send + Sync {
-    /// The log that a recovery of this writer would replay.
+    /// The WAL that a crash recovery of this writer would replay.
     async fn backlog(&self) -> Result<Backlog, EngineError>;
 
     /// Has a writer write a checkpoint.
@@ -85,13 +85,13 @@ pub(in crate::agent) trait SharingServer: Send + Sync {
     async fn finish_promotion(&self) -> Result<(), EngineError>;
 }
 
-/// An engine, whether or not a server of it runs.
+/// The engine-specific operations on an Aurora member that need no running server.
 #[async_trait]
 pub(in crate::agent) trait ClusterEngine: Sync {
-    /// Whether its servers are [`SharingServer`]s.
+    /// Whether this engine's readers share the writer's files by physical replication, so that its servers are [`SharingServer`]s.
     fn shares_files(&self) -> bool;
 
-    /// Makes an empty database over the mount.
+    /// Initializes an empty database on the mounted volume.
     async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
 
     /// Turns the raw files of a snapshot, stored without the backup's prepare step, into a usable database.
@@ -101,7 +101,7 @@ pub(in crate::agent) trait ClusterEngine: Sync {
         assignment: &Assignment,
     ) -> Result<(), StepError>;
 
-    /// Starts a server over the mount; it may still recover. Returns it with its program's version.
+    /// Starts a server on the mounted volume; it may still be recovering. Returns it with the version of its binary.
     async fn launch(
         &self,
         member: &Member,
@@ -120,7 +120,7 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
         assignment: &Assignment,
     ) -> Result<(), StepError>;
 
-    /// Adapts the roles to the major version that the data was brought to.
+    /// Updates the SQL roles after a major version upgrade.
     async fn renew_roles(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
 
     /// Brings the accounts and functions that an earlier version of Quorate made up to date.
@@ -162,7 +162,7 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Has the writer of a replica cluster apply all that it has received, and take writes.
     async fn promote_replica(&self) -> Result<(), EngineError>;
 
-    /// Has a writer stop taking writes. False if only a restart does that.
+    /// Makes a writer stop accepting writes. Returns false if only a restart can do that.
     async fn demote(&self) -> Result<bool, EngineError>;
 
     /// Removes the server's replication source.
@@ -177,7 +177,7 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Makes a writable server apply the settings that users configured through stored procedures.
     async fn keep_configuration(&self, cluster: &str) -> Result<(), EngineError>;
 
-    /// The tool that brings its data to another major version, in a copy at `place`.
+    /// The tool that upgrades this server's data to another major version, in a copy in the folder `place`.
     fn upgrade_tool(
         self: Arc<Self>,
         member: &Member,
@@ -256,7 +256,7 @@ impl Assignment {
 }
 
 impl Member {
-    /// Starts a server over the mount. It may still recover.
+    /// Starts a server on the mounted volume. It may still be recovering when this returns.
     pub(in crate::agent) async fn launch(
         &self,
         assignment: &Assignment,
@@ -288,7 +288,7 @@ impl Member {
 
 pub(super) fn limits(assignment: &Assignment) -> Limits {
     let class = assignment.cluster().class_of(assignment.member());
-    // A serverless member's memory is bounded by its capacity, which slows it down and never kills.
+    // Only a provisioned member gets a hard memory limit. A serverless member's capacity throttles its memory, and never kills it.
     let is_provisioned = assignment
         .cluster()
         .scaling_of(assignment.member())

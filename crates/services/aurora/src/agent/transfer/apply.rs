@@ -12,7 +12,7 @@ use quorate_volume::redo::{RedoEntry, RedoReader};
 use crate::agent::transfer::error::TransferError;
 use crate::agent::transfer::rebuild::PageTarget;
 
-/// The point at which applying stops.
+/// The point at which a restore stops applying archived log.
 #[derive(Debug, Clone, Copy)]
 enum Until {
     /// The last timestamp entry at or before this time.
@@ -59,7 +59,7 @@ impl<'a> LogToApply<'a> {
         }
     }
 
-    /// How many files there are at most.
+    /// An upper bound on the number of archived log files to apply.
     pub(super) fn files(&self) -> u64 {
         self.runs.iter().map(|run| run.files).sum()
     }
@@ -71,7 +71,7 @@ impl<'a> LogToApply<'a> {
     }
 }
 
-/// How far the log is applied.
+/// The progress of applying archived log in a restore.
 pub(super) struct Applying {
     volume: VolumeId,
     page_bytes: u32,
@@ -80,7 +80,7 @@ pub(super) struct Applying {
     base: Lsn,
     /// The LSN up to which log files were read.
     read: Option<Lsn>,
-    /// Where the log ends.
+    /// The LSN at which the archived log is expected to end.
     end: Lsn,
     /// Whether a timestamp past the restore target was seen.
     is_over: bool,
@@ -104,7 +104,7 @@ impl Applying {
         self.is_over
     }
 
-    /// Applies the next file, of this number, as far as it is wanted. Blocks.
+    /// Applies the archived log file with this sequence number, up to the restore target. Does blocking I/O.
     pub(super) fn apply<T: PageTarget>(
         mut self,
         mut target: T,

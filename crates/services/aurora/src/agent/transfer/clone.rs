@@ -1,7 +1,7 @@
 //! Creates a volume as a copy-on-write clone of another one.
 //!
-//! The segments are forked by the nodes that hold the source's (`agent/volumes`). The attempt chooses the fork point, and keeps
-//! that readable until they have done it.
+//! The nodes that hold the source's segments fork them (`agent/volumes`). The restoring agent chooses the fork point, and keeps it
+//! readable until those nodes are done.
 
 use std::time::Duration;
 
@@ -20,17 +20,18 @@ use crate::agent::transfer::fill::Filling;
 use crate::agent::transfer::patience::patiently;
 use crate::decide::fork::{ForkOf, fork, may_share, unfork};
 
-/// How long the nodes may take to fork a write quorum of each group.
+/// How long the nodes may take to fork a write quorum of each protection group's segments for a clone.
 const FORKED_WITHIN: Duration = Duration::from_secs(60);
-/// The most attempts that try a copy-on-write fork. Later attempts make a full copy.
+/// The most attempts at a clone that try a copy-on-write fork. Later attempts make a full copy.
 const FORKS_MAX: u32 = 2;
-/// How long to wait for the remaining segments after the quorum. A node that is down repairs its segments from peers later.
+/// How long a clone waits for its remaining segments after a write quorum is forked. A node that is down repairs its segments from
+/// peers later.
 const OTHERS_WITHIN: Duration = Duration::from_secs(5);
 /// The polling interval.
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
 impl Filling<'_> {
-    /// Whether this attempt may make a copy-on-write clone, instead of a full copy.
+    /// Whether this attempt at a restore may make a copy-on-write clone, instead of a full copy.
     pub(super) fn may_fork(
         &self,
         source: &VolumeId,
@@ -63,7 +64,7 @@ impl Filling<'_> {
         }
     }
 
-    /// Has the volume's segments forked from the source's.
+    /// Creates the clone's segments as copy-on-write forks of the source volume's, and waits for the nodes to do so.
     pub(super) async fn fork_volume(
         &self,
         source: &VolumeId,
@@ -158,7 +159,7 @@ impl Filling<'_> {
         }
     }
 
-    /// Reads the cluster that is being restored. Fails if this attempt has been superseded.
+    /// Reads the cluster that is being restored. Fails if another attempt at the restore has superseded this one.
     async fn own_cluster(&self) -> Result<quorate_control::Stored<Cluster>, TransferError> {
         let stored = self.host.read_cluster(&self.volume.0).await?;
         let is_own = |cluster: &Cluster| {

@@ -6,7 +6,7 @@ use quorate_volume::image::PartError;
 use quorate_volume::redo::{ReadError, RedoError};
 use quorate_volume::{OpenError, PagesError};
 
-/// Why an attempt failed. Its message is shown to users.
+/// Why an attempt to copy a volume, for a snapshot, a restore or log archiving, failed. Its message is shown to users.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::agent) enum TransferError {
     #[error(transparent)]
@@ -40,7 +40,7 @@ pub(in crate::agent) enum TransferError {
 }
 
 impl TransferError {
-    /// Whether the archive's content is at fault, so that another attempt would fail too.
+    /// Whether the error comes from damaged or missing archive content, so that a retry would fail too.
     pub(in crate::agent) fn is_damage(&self) -> bool {
         matches!(
             self,

@@ -30,7 +30,7 @@ pub(super) struct Filling<'a> {
 }
 
 impl AuroraHost {
-    /// Makes an attempt at a restore, and notes that it is done.
+    /// Runs one attempt to restore a cluster's volume, and records its completion in the catalog.
     pub(super) async fn fill_volume(
         self: &Arc<Self>,
         subject: &Subject,
@@ -111,7 +111,7 @@ impl AuroraHost {
 }
 
 impl Filling<'_> {
-    /// Opens the volume that is filled, empties it and hands it to `fill`; the pages that `fill` wrote are durable afterwards.
+    /// Opens and empties the volume that is being restored, and returns a sink for its pages.
     async fn sink(
         &self,
         attempt: &Attempt,

@@ -1,8 +1,8 @@
-//! A snapshot that begins with the files of the last one, and adds the pages that have changed.
+//! An incremental snapshot: it begins with the previous snapshot's files, and adds the pages that have changed.
 //!
 //! The archive copies those files under the new snapshot's names, so either snapshot can be deleted without the other.
 //!
-//! Both must be of the same chain of archived log. A chain ends when LSNs begin anew or a backup is found damaged.
+//! Both must belong to the same gapless chain of archived log. A chain ends when LSNs restart or a backup is found damaged.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ const INCREMENTS_MAX: u32 = 64;
 #[derive(Serialize, Deserialize)]
 pub(super) struct Listing {
     version: u32,
-    /// The start time of the log chain that was open at the snapshot.
+    /// The start time of the gapless chain of archived log that was being extended when the snapshot was taken.
     chain: Option<UnixMillis>,
     /// Incremental snapshots since the last full one.
     increments: u32,
@@ -53,7 +53,7 @@ impl Listing {
     }
 }
 
-/// The files that a snapshot has already, and the pages that it still has to store.
+/// The plan for a snapshot: the files that it reuses from the previous one, and the pages that it still has to store.
 pub(super) struct Plan {
     pub(super) parts: Vec<ManifestPart>,
     pub(super) source: PageSource,

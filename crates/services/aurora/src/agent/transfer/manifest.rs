@@ -26,7 +26,7 @@ pub(super) struct Manifest {
     pub(super) lsn: Lsn,
     pub(super) page_bytes: u32,
     pub(super) pages_per_group: u64,
-    /// Protection groups.
+    /// The number of the volume's protection groups.
     pub(super) groups: u32,
     /// The files of pages. A page in a later one replaces that in an earlier one.
     pub(super) parts: Vec<ManifestPart>,
@@ -66,7 +66,8 @@ pub(crate) fn parts_of(manifest: &[u8]) -> Result<Vec<String>, String> {
         .collect())
 }
 
-/// As [`quorate_rds::regions::MoveManifest`], for a cluster's snapshot.
+/// Rewrites a cluster snapshot's manifest so that it names its files below `folder`. Also returns their former names (see
+/// [`quorate_rds::regions::MoveManifest`]).
 ///
 /// # Errors
 /// Why the manifest cannot be read.

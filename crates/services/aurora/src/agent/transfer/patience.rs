@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use crate::agent::transfer::error::TransferError;
 
-/// How long the catalog may be unavailable before an attempt gives up.
+/// How long the catalog may be unavailable before an attempt at a snapshot or restore gives up.
 const AWAY_MAX: Duration = Duration::from_secs(600);
 const PAUSE: Duration = Duration::from_millis(500);
 

@@ -1,4 +1,4 @@
-//! Records an attempt's progress and failure in the catalog.
+//! Records the progress and failure of an attempt at a snapshot or restore in the catalog.
 
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Stored, Txn, retry};
@@ -9,7 +9,7 @@ use crate::agent::host::AuroraHost;
 use crate::agent::transfer::error::TransferError;
 use crate::agent::transfer::patience::patiently;
 
-/// The snapshot or restore that a transfer is for.
+/// The snapshot or restore for which a volume's pages are being copied.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Subject {
     /// A snapshot, by its identifier and its resource id.
@@ -75,7 +75,7 @@ impl AuroraHost {
         Ok(clusters.find(|stored| stored.record.resource_id == resource_id))
     }
 
-    /// Records the copy's progress. Fails once the attempt has been superseded.
+    /// Records the progress of copying a volume for a snapshot or restore. Fails once another attempt has superseded this one.
     pub(super) async fn note_progress(
         &self,
         subject: &Subject,

@@ -70,7 +70,8 @@ impl<'a> Rebuild<'a> {
         self.manifest.groups
     }
 
-    /// Hands `target` the snapshot's pages, then the log. `progress` gets the objects that are done, and their total.
+    /// Writes the snapshot's pages to `target`, then applies the log. `progress` gets the number of archive objects done, and their
+    /// total.
     pub(in crate::agent) async fn fill<T: PageTarget, F>(
         self,
         mut target: T,

@@ -25,7 +25,7 @@ enum Work {
     Restore(Box<Stored<Cluster>>),
 }
 
-/// Runs this node's transfer attempts forever, and cancels superseded ones.
+/// Runs the snapshots and restores that the catalog assigns to this node, forever, and cancels superseded attempts.
 pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
     clear(&host);
     let mut wakeup = host.base.catalog.view().watch(&[String::from("rds/")]);

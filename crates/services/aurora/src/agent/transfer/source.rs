@@ -1,4 +1,4 @@
-//! Opening the volumes that are read and filled.
+//! Opens the source and target volumes of snapshots and restores.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,7 @@ const OPEN_WITHIN: Duration = Duration::from_secs(60);
 const GROUPS_WITHIN: Duration = Duration::from_secs(120);
 /// The polling interval for a volume's layout.
 const POLL_EVERY: Duration = Duration::from_millis(500);
-/// Bytes of pages that an open volume keeps in memory here: pages are written whole and never read.
+/// The page cache size of a volume that is opened for a restore. It is small, because pages are written whole and never read.
 const CACHE_BYTES: usize = 4 << 20;
 
 /// Aborts a task when dropped.
@@ -44,14 +44,14 @@ impl AuroraHost {
         layout.ok_or(TransferError::Late("the volume is not placed"))
     }
 
-    /// Opens a view with all acknowledged writes. Given an epoch, first opens the volume at it: without a writer, segments may
-    /// not know the complete LSN.
+    /// Opens a read snapshot (view) of the volume with all acknowledged writes. Given an epoch, first opens the volume at it:
+    /// without a writer, segments may not know the complete LSN.
     pub(in crate::agent) async fn open_view(
         self: &Arc<Self>,
         volume: &VolumeId,
         epoch: Option<Epoch>,
     ) -> Result<(Arc<VolumeView>, Following), TransferError> {
-        // Keep the volume open until the view exists, so that segments learn the complete LSN.
+        // Keep the volume open until the read snapshot exists, so that segments learn the complete LSN.
         let _opened = match epoch {
             Some(epoch) => Some(self.open_volume(volume, epoch).await?),
             None => None,
@@ -60,7 +60,8 @@ impl AuroraHost {
         let deadline = Instant::now() + VIEW_WITHIN;
         while Instant::now() < deadline {
             let (view, following) = self.open_view_as(id, volume).await?;
-            // The volume may have grown since its layout was read. A view reads zeros for a group that it lacks.
+            // The volume may have grown since its layout was read. A read snapshot would return zeros for a protection group that
+            // it lacks.
             if view.groups().len() >= patiently(|| self.count_groups(volume)).await? {
                 return Ok((view, following));
             }
@@ -76,7 +77,7 @@ impl AuroraHost {
         Ok(stored.record.groups.len())
     }
 
-    /// Opens a view of a volume with all that was acknowledged, under an id of its own.
+    /// Opens a read snapshot (view) of a volume with all acknowledged writes, under the given id.
     pub(super) async fn open_view_as(
         self: &Arc<Self>,
         id: u64,
@@ -113,8 +114,8 @@ impl AuroraHost {
         let late = |_| TransferError::Late("too few segments of the volume answer");
         let volume_open = Arc::new(opened.map_err(late)??);
         let told = volume_open.clone();
-        // Follow layout changes, but not new protection groups: no epoch has fenced their segments yet, and this attempt may be
-        // superseded.
+        // Pass on changes of segment placement, but not new protection groups. No epoch has fenced their segments yet, and this
+        // restore attempt may be superseded.
         let following = self.follow(volume, move |layout| {
             if layout.groups.len() == groups {
                 told.set_layout(layout);

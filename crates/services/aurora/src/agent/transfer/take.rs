@@ -1,4 +1,4 @@
-//! Takes a snapshot: the pages of a view go to the archive in files, then the list of them.
+//! Takes a cluster snapshot: uploads the pages of a consistent read view in files, then the manifest that lists them.
 
 use std::io::BufWriter;
 use std::path::{Path, PathBuf};
@@ -29,7 +29,7 @@ const PART_BYTES: u64 = 64 << 20;
 /// The most page files queued for upload.
 const PARTS_WAITING_MAX: usize = 1;
 
-/// A file that is to be stored.
+/// A local file of snapshot pages that awaits upload.
 struct LocalPart {
     file: ScratchFile,
     pages: u64,
@@ -38,7 +38,7 @@ struct LocalPart {
 }
 
 impl AuroraHost {
-    /// Makes an attempt at a snapshot, and notes that it is taken.
+    /// Runs one attempt to take a cluster snapshot, and records its completion in the catalog.
     pub(super) async fn take_snapshot(
         self: &Arc<Self>,
         subject: &Subject,

@@ -1,4 +1,4 @@
-//! Runs this node's trial restores one at a time, to bound the space of their temporary files.
+//! Runs this node's trial restores one at a time, to bound the disk space of their temporary files.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +27,8 @@ pub(in crate::agent) async fn run(host: Arc<AuroraHost>) {
         };
         let mut task = JoinSet::new();
         task.spawn(try_and_record(host.clone(), assignment.clone()));
-        // The node's view of the catalog shows the result a little later than it is recorded.
+        // Wait while the local catalog view still assigns this trial restore. The view shows the result a little later than it is
+        // recorded.
         while assignments(&host).contains(&assignment) {
             tokio::time::sleep(POLL_EVERY).await;
         }

@@ -21,7 +21,7 @@ pub(super) struct Scratch {
     page_bytes: usize,
     pages_max: usize,
     range: Range<PageId>,
-    /// The slot of each page in the file. Other pages are all zeros.
+    /// The index of each page's slot in the scratch file. Other pages are all zeros.
     places: BTreeMap<PageId, u64>,
     /// Slots freed by discarded pages.
     free: Vec<u64>,
@@ -44,7 +44,7 @@ impl Scratch {
         })
     }
 
-    /// The checksums of the pages, and the range that is left.
+    /// Returns the checksums of the rebuilt pages, with the page range that fitted into the scratch file.
     pub(super) fn into_share(self) -> Result<Share, TransferError> {
         let mut bytes = vec![0; self.page_bytes];
         let zeros = bytes.clone();
@@ -66,7 +66,8 @@ impl Scratch {
         Ok(())
     }
 
-    /// Allocates a slot for a page. None if the page is outside the range, or a lack of space shrinks the range to exclude it.
+    /// Allocates a slot in the scratch file for a page. None if the page is outside the compared range, or a lack of space shrinks
+    /// the range to exclude it.
     fn place_for(&mut self, page: PageId) -> Option<u64> {
         if !self.range.contains(&page) {
             return None;
@@ -77,7 +78,8 @@ impl Scratch {
         if self.places.len() >= self.pages_max {
             let last = self.places.last_key_value().map(|(last, _)| *last);
             self.range.end = last.map_or(page, |last| last.max(page));
-            // If the new page is itself the highest, it has no slot to free.
+            // Evict the highest page to make space. If that is the new page itself, there is no slot to free, and the page is
+            // dropped.
             self.free.push(self.places.remove(&self.range.end)?);
         }
         let end = self.places.len() as u64;

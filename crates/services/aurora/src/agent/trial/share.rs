@@ -47,13 +47,13 @@ impl Share {
         }
     }
 
-    /// Ends the range before this page.
+    /// Ends the range of compared pages before the page `end`.
     pub(super) fn end_at(&mut self, end: PageId) {
         self.range.end = self.range.end.min(end);
         self.sums.split_off(&self.range.end);
     }
 
-    /// Ends the range after so many pages. Returns whether it had more.
+    /// Truncates the range of checksummed pages to `pages_max` pages. Returns whether it had more.
     pub(super) fn limit(&mut self, pages_max: usize) -> bool {
         if self.sums.len() <= pages_max {
             return false;

@@ -128,7 +128,7 @@ async fn a_member_that_is_added_while_the_last_one_leaves_is_the_writer() {
         .change(|cluster| {
             let last = cluster.members.get_mut("m1").unwrap();
             last.desired = MemberDesired::Deleted;
-            // The member's node has released the member, and the controller has not polled since.
+            // The member's node has cleaned up the deleted member, and the controller has not polled since.
             last.node = None;
             last.address = None;
             let member = asked(2).members.remove("m2").unwrap();

@@ -41,19 +41,19 @@ pub(super) struct Region {
     /// The nodes that are silent but still have a session, each with the duration; none if the catalog's leader has never heard
     /// from it.
     pub(super) silent: BTreeMap<NodeId, Option<u64>>,
-    /// Members whose engine ended for good at an epoch.
+    /// The members whose engine has exited and will not restart at that epoch, each with the epoch.
     pub(super) gave_up: BTreeMap<String, Epoch>,
     /// Whether members report that they have had no client for long.
     pub(super) is_idle: bool,
     /// The fault that every member's agent reports.
     pub(super) detail: Option<String>,
-    /// Copies of group 0 that are not filled.
+    /// The copy numbers of protection group 0's replacement segments that have not caught up yet.
     pub(super) filling: BTreeSet<u32>,
     /// Whether clusters are backed up.
     pub(super) backs_up: bool,
     /// Time between two trial restores; 0: there are none.
     pub(super) trial_every_ms: u64,
-    /// The time, where it is simulated.
+    /// The simulated time; none to use the real clock.
     pub(super) now: Option<UnixMillis>,
 }
 
@@ -247,7 +247,8 @@ impl Region {
         report
     }
 
-    /// The writer's report: it uses the current membership, and every incoming copy has caught up unless it is marked as filling.
+    /// A fake report of the writer. It uses the current membership, and every replacement segment has caught up unless it is listed
+    /// in `filling`.
     fn writer_report(&self, cluster: &Cluster, volume: &Volume) -> WriterReport {
         let is_filled = |group: &Group| {
             let incoming = group.replacement().map(|(incoming, _)| incoming.copy);
@@ -270,7 +271,7 @@ impl Region {
         }
     }
 
-    /// Makes the next change that is due to the cluster or its volume, and says what it was.
+    /// Commits the controller's next due change of the cluster or its volume, and returns its description.
     pub(super) async fn step(&self) -> Option<String> {
         let plan = self.plan().await?;
         self.catalog.commit(plan.txn).await.unwrap();
@@ -328,7 +329,7 @@ impl Region {
         }
     }
 
-    /// Makes every change that is due, of the controller alone.
+    /// Runs the controller until no change is due, without any agent acting.
     pub(super) async fn decide(&self) -> Vec<String> {
         let mut done = Vec::new();
         while let Some(what) = self.step().await {
@@ -338,7 +339,7 @@ impl Region {
         done
     }
 
-    /// Makes every change that is due, of the controller and of the agents in turn.
+    /// Runs the controller and the fake agents in turn until no change is due.
     pub(super) async fn settle(&self) -> Vec<String> {
         let mut done = self.decide().await;
         while self.agents_act().await {

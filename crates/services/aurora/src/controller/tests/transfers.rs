@@ -1,4 +1,4 @@
-//! Snapshots are taken and volumes filled, by one node at a time.
+//! Tests of snapshots and restores, each of which one node at a time executes.
 
 use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{Stored, Txn};
@@ -125,7 +125,7 @@ async fn another_node_goes_on_when_the_first_is_lost_and_what_that_one_does_is_v
     region.lose(&first.node.as_str()["us-east-1".len()..], 1);
     region.decide().await;
     assert!(!region.attempt().await.is_open());
-    // The pause before the next attempt is over.
+    // Let the backoff before the next attempt expire.
     region
         .change_snapshot(|s| s.attempt.as_mut().unwrap().since = fixture::NOW)
         .await;

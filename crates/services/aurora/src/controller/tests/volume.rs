@@ -31,7 +31,7 @@ async fn a_node_with_the_only_place_in_its_zone_is_waited_for() {
 #[tokio::test]
 async fn a_segment_on_a_lost_node_goes_to_the_zones_other_one() {
     let mut region = Region::running(0).await;
-    // Both nodes of zone a hold a segment: nobody in the zone is free.
+    // Both nodes of zone a already hold a segment, so the zone has no free node.
     region.lose("a-2", 2 * REPLACE_AFTER_MS);
     region.filling.insert(6);
     region.decide().await;

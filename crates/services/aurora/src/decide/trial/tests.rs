@@ -71,7 +71,7 @@ fn running(mut backup: ClusterBackup) -> ClusterBackup {
     backup
 }
 
-/// A change to the facts of an available cluster whose writer is in zone a.
+/// A test case's edit of the trial scheduler's inputs. The defaults describe an available cluster whose writer is in zone a.
 type Change = fn(&mut TrialFacts<'_>);
 
 fn decide(backup: &ClusterBackup, alive: &str, now: u64, change: Change) -> TrialDecision {
@@ -213,7 +213,7 @@ fn a_failure_ends_the_chain_and_its_base_is_not_tried_again() {
     assert_eq!(record.open_chain(), None);
     let archiver = record.archiver.as_ref().unwrap();
     assert!(archiver.is_open() && archiver.number == 2 && archiver.run.is_none());
-    // On an idle volume, the next chain begins at the LSN of the damaged base.
+    // On an idle volume, the next chain of archived log begins at the damaged base snapshot's LSN.
     record.chains.push(chain(150, 160));
     assert_eq!(at(&record, 9 * DAY_MS), TrialDecision::Wait);
     assert!(is_trusted(&record, &base("newer", 150, 21)));

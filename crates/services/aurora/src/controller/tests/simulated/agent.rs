@@ -1,4 +1,4 @@
-//! A member on one node: it does what `decide_member` says, as `agent::steps` does.
+//! A simulated agent of one member. Like `agent::steps`, it executes what `decide_member` says.
 
 use quorate_base::{Epoch, NodeId};
 use quorate_rds::clusters::fixture::address;
@@ -20,11 +20,11 @@ pub(super) struct Agent {
     pub(super) engine: EngineFacts,
     crashed: bool,
     pub(super) gave_up: Option<Epoch>,
-    /// The last epoch that its disk says it has opened.
+    /// The last epoch at which this simulated node opened the volume, according to its disk.
     pub(super) opened: Option<Epoch>,
-    /// Whether the member's mount is a reader's that can switch to newer views of the volume.
+    /// Whether the member's mount is a reader's that can switch to newer snapshots (views) of the volume.
     follows: bool,
-    /// The number of writes that the member's engine has.
+    /// The number of client writes that this simulated member's engine has applied.
     rows: u64,
     broken: Option<Broken>,
 }
@@ -68,7 +68,7 @@ impl Agent {
         (self.crashed, self.follows) = (false, false);
     }
 
-    /// The mount and the engine go on by themselves. Clients write to any engine that lets them.
+    /// Advances the simulated mount and engine, independently of the agent. Clients write to any engine that accepts writes.
     pub(super) fn work(&mut self, storage: &mut Storage, is_writable: bool) -> Result<(), Breach> {
         match (self.mount, self.engine) {
             (MountFacts::Ended, _) => {}
@@ -121,7 +121,8 @@ impl Agent {
         }
     }
 
-    /// Polls once, and executes the step. Unless `is_lucky`, a promotion fails and a new reader cannot follow the volume.
+    /// Polls once, and executes the member's next step. Unless `is_lucky`, a promotion fails and a new reader cannot switch to
+    /// newer snapshots of the volume.
     pub(super) async fn step(&mut self, region: &Region, storage: &mut Storage, is_lucky: bool) {
         if !self.is_placed_in(&self.view) {
             return self.end_all();

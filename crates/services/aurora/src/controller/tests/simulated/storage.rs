@@ -10,7 +10,7 @@ pub(super) enum Breach {
     OpenedTwice(Epoch),
     /// An engine took a write although it lacked an acknowledged one.
     Lost,
-    /// An engine took a write into a reader's overlay.
+    /// An engine acknowledged a write that went only to a reader's local page file (overlay), not to the volume.
     NotDurable,
     /// The writer's endpoint routes to a member that has not opened the volume at the current epoch.
     Misled,
@@ -34,7 +34,7 @@ pub(super) struct Storage {
     pub(super) opened: BTreeMap<Epoch, String>,
     /// Acknowledged writes.
     pub(super) rows: u64,
-    /// Readers that took over while they ran.
+    /// The number of readers that were promoted without a restart.
     pub(super) promotions: u64,
     /// The number of times that a serverless member paused.
     pub(super) pauses: u64,
@@ -53,7 +53,7 @@ impl Storage {
         }
     }
 
-    /// Adds a row to those of an engine. False if it is fenced.
+    /// Simulates one client write by the writer of epoch `at`, incrementing its row count. Returns false if that writer is fenced.
     pub(super) fn write(&mut self, at: Epoch, rows: &mut u64) -> Result<bool, Breach> {
         if self.is_fenced(at) {
             return Ok(false);
