@@ -28,7 +28,7 @@ pub(crate) struct Capacity {
 
 /// The capacity that a tracking policy wants. `minutes` are its metric's values, newest first.
 pub(crate) fn track(policy: &Tracking, kind: Kind, present: u32, minutes: &[Option<f64>]) -> u32 {
-    // A table's throughput can be lowered only four times a day, so it waits for a clear drop.
+    // A table's throughput can be lowered only four times a day, so scaling in waits for a clear drop in utilization.
     let (high_minutes, low_share) = if kind.is_throughput() {
         (2, 0.7)
     } else {

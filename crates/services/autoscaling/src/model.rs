@@ -16,19 +16,19 @@ use crate::dimension::Scalable;
 use crate::schedule::next_s;
 
 const ACTIVITIES_MAX: usize = 30;
-/// The ids of our targets begin with this, which tells their ARNs from those of a forwarded service.
+/// The id prefix of Quorate's own scalable targets, which tells their ARNs from those of an external auto scaling endpoint.
 pub(crate) const ID_PREFIX: &str = "0d26db";
 
 /// A scalable target. Id in the catalog: [`Scalable::id`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Target {
     pub(crate) of: Scalable,
-    /// The unique part of the target's ARNs.
+    /// The unique part of the scalable target's ARNs.
     pub(crate) id: String,
     pub(crate) created_at: UnixMillis,
     pub(crate) min: u32,
     pub(crate) max: u32,
-    /// Whether the capacity is still to be moved into new bounds.
+    /// Whether the minimum or maximum has changed, and the capacity has yet to be brought within them.
     pub(crate) has_new_bounds: bool,
     /// The fields of `SuspendedState` that are true.
     pub(crate) suspended: BTreeSet<Suspension>,
@@ -147,7 +147,7 @@ pub(crate) struct Activity {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Status {
-    /// The service has not accepted the change yet, as far as is known.
+    /// The scaled resource's service has not accepted the capacity change yet, as far as is known.
     Pending,
     InProgress,
     Successful,
@@ -195,7 +195,7 @@ impl Target {
         self.activities.truncate(ACTIVITIES_MAX);
     }
 
-    /// Sets the status of the newest activity.
+    /// Sets the status of this scalable target's newest scaling activity.
     pub(crate) fn set_status(&mut self, status: Status, message: Option<String>, now: UnixMillis) {
         if let Some(activity) = self.activities.front_mut() {
             (activity.status, activity.message, activity.changed_at) = (status, message, now);

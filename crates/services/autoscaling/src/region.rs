@@ -20,7 +20,7 @@ pub struct ScalingRegion {
     pub catalog: Catalog,
     /// RDS, ElastiCache, DynamoDB and CloudWatch.
     pub apis: Vec<Arc<dyn Service>>,
-    /// The seconds that count as a minute.
+    /// The seconds that count as a minute for auto scaling. Tests shorten it.
     pub minute_s: u64,
     /// Seconds after the end of a minute by which its metrics can be read.
     pub metrics_delay_s: u64,
@@ -80,7 +80,7 @@ impl ScalingRegion {
         )
     }
 
-    /// The role ARN that is reported for a target. AWS uses its service-linked role, whichever role a request names.
+    /// The role ARN that is reported for a scalable target. AWS uses its service-linked role, whichever role a request names.
     pub(crate) fn role_arn(&self, target: &Target) -> String {
         let account = &self.account;
         let namespace = target.of.namespace();

@@ -1,6 +1,7 @@
-//! The loop that scales. Every gateway runs it, and none leads.
+//! The auto scaling loop. Every gateway runs it, without a leader.
 //!
-//! Invariant: a gateway asks a service for a change only after its own conditional write of the target has claimed that change.
+//! Invariant: a gateway asks a service for a capacity change only after it has claimed that change, by a conditional write of the
+//! scalable target.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -195,7 +196,7 @@ async fn carry_out(
     Ok(())
 }
 
-/// Gives a new replica of a global table the bounds and the policy of this one, if the gateway serves its region.
+/// Copies this scalable target's bounds and policy to a global table's new replica, if the gateway serves that replica's region.
 async fn copy_to_replicas(
     regions: &[ScalingRegion],
     own: &ScalingRegion,
@@ -224,7 +225,7 @@ async fn copy_to_replicas(
             copied_to: [own.name.clone()].into(),
             ..Target::new(target.of.clone(), target.min, target.max)
         };
-        // A region that is away must not keep this one from scaling.
+        // An unreachable region must not keep this one from scaling.
         if let Err(error) = other
             .catalog
             .commit(Txn::new().insert(&target.of.id(), &copy))

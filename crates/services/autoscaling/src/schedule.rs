@@ -92,7 +92,7 @@ fn next_of_cron(cron: &croner::Cron, zone: &TimeZone, after_s: u64) -> Option<u6
         let next = zone
             .to_timestamp(Offset::UTC.to_datetime(Timestamp::from_second(wall.timestamp()).ok()?))
             .ok()?;
-        // When clocks go back, a time of the repeated hour may be over already.
+        // When daylight saving time ends, a time in the repeated hour may already have passed.
         if next > after {
             return next.as_second().try_into().ok();
         }

@@ -56,7 +56,7 @@ pub(crate) async fn fetch(client: &Client, url: &str) -> Result<String> {
     String::from_utf8(body.into()).map_err(|_| failed("A template must be UTF-8."))
 }
 
-/// Completes a definition that has its body, its given parameters and its tags.
+/// Completes a stack's definition, which so far has only its template body, given parameters and tags.
 pub(crate) async fn prepare(
     region: &StackRegion,
     client: &Client,

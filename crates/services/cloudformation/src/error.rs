@@ -9,7 +9,7 @@ pub(crate) type Result<T, E = Failure> = std::result::Result<T, E>;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
-    /// A catalog operation failed. The job restarts from its records.
+    /// A catalog operation failed. The stack's background job restarts from the catalog's records.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
     #[error(transparent)]
@@ -23,7 +23,7 @@ pub(crate) fn failed(why: impl ToString) -> Failure {
 }
 
 impl Failure {
-    /// The reason for the user, unless this is only an interruption.
+    /// The failure's reason, for the stack's status. An error if the catalog only interrupted the work.
     pub(crate) fn reason(self) -> Result<String, CatalogError> {
         match self {
             Failure::Catalog(error) => Err(error),

@@ -76,7 +76,7 @@ pub(crate) enum OnFailure {
     Delete,
 }
 
-/// The last creation, update or deletion.
+/// A stack's last creation, update or deletion.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Operation {
     pub(crate) id: String,
@@ -96,7 +96,7 @@ pub(crate) struct Operation {
 pub(crate) struct Stack {
     pub(crate) name: String,
     pub(crate) arn: String,
-    /// The ARNs of the stacks that it is nested in, the root first.
+    /// The ARNs of the stacks that this stack is nested in, the root first.
     pub(crate) ancestors: Vec<String>,
     pub(crate) status: Status,
     pub(crate) reason: Option<String>,
@@ -105,9 +105,9 @@ pub(crate) struct Stack {
     pub(crate) deleted_at: Option<UnixMillis>,
     pub(crate) is_protected: bool,
     pub(crate) operation: Operation,
-    /// The id of the definition that the stack has or is being updated to.
+    /// The id of the template and parameters (definition) that the stack has, or is being updated to.
     pub(crate) definition: String,
-    /// The definition that a rollback returns to.
+    /// The id of the template and parameters (definition) that a rollback returns to.
     pub(crate) stable_definition: Option<String>,
     pub(crate) outputs: Vec<Output>,
     pub(crate) imports: BTreeSet<String>,
@@ -133,7 +133,7 @@ impl Stack {
         Ok(view.table::<R>()?.with_prefix(self.id()).cloned().collect())
     }
 
-    /// Sets the status, and adds the stack and the event to a transaction. The caller adds the condition.
+    /// Sets the stack's status, and adds the stack's record and its event to a transaction. The caller makes the write conditional.
     pub(crate) fn enter(
         &mut self,
         status: Status,
@@ -201,13 +201,14 @@ pub(crate) struct Resource {
     pub(crate) status: Status,
     pub(crate) reason: Option<String>,
     pub(crate) changed_at: UnixMillis,
-    /// The id of the last stack definition that included this resource. Cleanup removes resources whose id is outdated.
+    /// The id of the last version of the stack's template (definition) that included this resource. Cleanup removes resources whose
+    /// id is outdated.
     pub(crate) definition: String,
     /// Whether the resource was part of the stack before the present operation.
     pub(crate) is_stable: bool,
-    /// The ids of the records that it must be deleted before.
+    /// The record ids of the resources that this one depends on. It must be deleted before them.
     pub(crate) depends_on: BTreeSet<String>,
-    /// Its place in the order in which its definition's resources are created.
+    /// This resource's index in the creation order of its template's resources.
     #[serde(default)]
     pub(crate) position: usize,
     /// The properties last applied. Null until the stack has created the resource.
@@ -255,7 +256,8 @@ pub(crate) struct Event {
     pub(crate) token: Option<String>,
 }
 
-/// A change set, with the id of its definition. Any operation on its stack removes it, except its own execution.
+/// A change set. It shares its id with the record of its template and parameters. Any operation on its stack removes it, except its
+/// own execution.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct ChangeSet {
     pub(crate) name: String,

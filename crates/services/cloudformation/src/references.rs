@@ -1,4 +1,4 @@
-//! Dynamic references and generated secrets. They get their values just before a call, so no record holds one.
+//! Dynamic references and generated secrets. They are resolved just before each API call, so no catalog record holds their values.
 
 use quorate_sdk::Client;
 use quorate_templates::value::{children_mut, is_true, text};

@@ -1,4 +1,4 @@
-//! One region's stacks, and the rules between them.
+//! One region's CloudFormation stacks, and the constraints among them, such as unique names and exports.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -18,11 +18,11 @@ const STACKS_MAX: usize = 2_000;
 pub struct StackRegion {
     /// Its catalog.
     pub catalog: Catalog,
-    /// Its APIs.
+    /// The client for the region's AWS APIs.
     pub client: Client,
-    /// The setting `skip_other_types`.
+    /// Whether stacks skip other services' resources that cannot be created: the setting `skip_other_types`.
     pub skips_other_types: bool,
-    /// Interpreters that may have SAM's translator, the best first.
+    /// The Python interpreters that may have AWS's SAM translator installed, the best first.
     pub pythons: Vec<PathBuf>,
 }
 
@@ -69,7 +69,7 @@ impl StackRegion {
         Ok((stack, Txn::new().insert(name, &StackName { stack: id })))
     }
 
-    /// A stack's definition by id. It is empty for a stack that is under review or deleted.
+    /// A stack's template and parameters, by id. They are empty for a stack that is under review or deleted.
     pub(crate) fn definition(&self, id: &str) -> Result<Arc<Stored<Definition>>, CatalogError> {
         let empty = || {
             Arc::new(Stored {
@@ -81,7 +81,7 @@ impl StackRegion {
         Ok(self.view().table()?.shared(id).unwrap_or_else(empty))
     }
 
-    /// A stack's resources by logical id. Of a replaced resource and its successor, a rollback takes the former.
+    /// A stack's resources by logical id. If a resource is being replaced, a rollback gets the old one.
     pub(crate) fn resources(
         &self,
         stack: &Stack,

@@ -15,7 +15,7 @@ use crate::parameters;
 
 const RESOURCES_MAX: usize = 10;
 
-/// Each class of records has its own space quota, so that a flood of one cannot evict another.
+/// Each class of audit records has its own space quota, so that a flood of one class cannot evict another.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
 )]
@@ -26,7 +26,7 @@ pub enum Class {
     Refusal,
     /// Calls without a valid signature.
     Unauthenticated,
-    /// Forwarded changes, sessions, sensitive reads, and changes of data.
+    /// High-volume audit records: forwarded changes, new sessions, sensitive reads, and changes of data.
     Bulk,
 }
 
@@ -79,7 +79,8 @@ impl Event {
             "responseElements": null,
         });
         Event {
-            // Sessions and secret reads go to the bulk class, because any key can make them without limit.
+            // New sessions and reads of secrets get the high-volume class of audit records, because any access key can make them
+            // without limit.
             class: if is_data || service == "sts" || operation.effect == Effect::SensitiveRead {
                 Class::Bulk
             } else {
@@ -89,7 +90,7 @@ impl Event {
         }
     }
 
-    /// A change that an operator's command made in the catalog itself.
+    /// The audit record of a change that an operator's command made directly in the catalog.
     #[must_use]
     pub fn of_command(
         service: &str,
@@ -112,7 +113,7 @@ impl Event {
         .by("", Some(&Permissions::root(account.as_str())))
     }
 
-    /// Sets the caller, who has no permissions if the signature was invalid.
+    /// Sets the audit record's caller. `permissions` is none if the signature was invalid.
     #[must_use]
     pub fn by(mut self, access_key: &str, permissions: Option<&Permissions>) -> Event {
         if let Some(permissions) = permissions {
@@ -132,7 +133,7 @@ impl Event {
         } else {
             self.class = Class::Unauthenticated;
         }
-        // A client may have swapped its key's id and secret. Ids have 20 characters.
+        // Truncate an unverified access key id above 20 characters: a client may have swapped its key's id and secret.
         let shown = if permissions.is_some() || access_key.len() <= 20 {
             128
         } else {

@@ -1,4 +1,4 @@
-//! A search of one region's records.
+//! A search of one region's audit records.
 
 use serde_json::Value;
 
@@ -8,7 +8,7 @@ use quorate_wire::client::texts;
 
 use crate::trail::{KEPT_MS, Kept};
 
-/// The records that are wanted.
+/// The filter of a search of audit records.
 #[derive(Debug, Default)]
 pub struct Lookup {
     /// `LookupEvents`' attributes, such as `EventName`, each with the value that it must have.
@@ -17,9 +17,9 @@ pub struct Lookup {
     pub only_refused: bool,
     /// The earliest time.
     pub since: UnixMillis,
-    /// Only records with smaller ids.
+    /// Only audit records with ids below this one, for pagination.
     pub before: Option<String>,
-    /// The most records.
+    /// The most audit records to return.
     pub limit: usize,
 }
 
@@ -63,7 +63,7 @@ impl Lookup {
     }
 }
 
-/// The values of a record's attribute; none if there is no such attribute.
+/// The values of an audit record's lookup attribute, such as `EventName`; none if there is no such attribute.
 pub(crate) fn attribute(event: &Value, name: &str) -> Option<Vec<String>> {
     let arns = || texts(event, "resources.ARN").into_iter();
     Some(match name {

@@ -27,7 +27,7 @@ const GATHER: Duration = Duration::from_secs(1);
 /// How long the response to a change waits for its audit record to commit.
 const COMMIT_WAIT: Duration = Duration::from_secs(2);
 
-/// A stored record. Ids are in the order of time.
+/// A stored audit record. Ids sort by time.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Kept {
     pub(crate) at: UnixMillis,
@@ -82,7 +82,8 @@ pub struct Trail {
 }
 
 impl Trail {
-    /// Starts a task for each region, of which there is at least one. The first takes the records of unknown regions.
+    /// Starts an audit writer task for each region, of which there is at least one. The first region also gets the records of
+    /// unknown regions.
     pub fn start(regions: impl IntoIterator<Item = (RegionName, Catalog)>) -> Trail {
         let start = |(name, catalog)| {
             let trail = Arc::new(RegionTrail {
@@ -127,7 +128,7 @@ impl Trail {
         has_space
     }
 
-    /// Queues a record. For a change it also waits until two zones have it, within a bound.
+    /// Queues an audit record. For a successful change, it also waits until the record is committed, with a timeout.
     pub async fn keep(&self, event: &Event) {
         self.note(event);
         if event.class == Class::Change {
@@ -262,7 +263,7 @@ mod tests {
         assert_eq!((Kept::TABLE, Kept::VERSION), ("cloudtrail/event", 1));
         let catalog = Catalog::in_memory();
         for class in ["Change", "Refusal", "Unauthenticated", "Bulk"] {
-            // In the year 2200, because a lookup leaves out records that are older than 90 days.
+            // Date the test record in the year 2200, because a lookup omits records that are older than 90 days.
             let stored =
                 serde_json::json!({"at": 7_260_000_000_000_u64, "class": class, "json": event});
             let kept = Kept::deserialize(&stored).unwrap();

@@ -22,13 +22,14 @@ pub struct WatchRegion {
     pub history: Arc<MetricHistory>,
     /// Delivers its alarms' notifications.
     pub notifier: Arc<dyn Notifier>,
-    /// Its rules of Contributor Insights.
+    /// The reader of the region's Contributor Insights rules.
     pub rules: Option<Arc<dyn InsightRules>>,
 }
 
 /// Carries out the actions of alarms.
 pub trait Notifier: Send + Sync {
-    /// Sends a message to the target that an action's ARN names. False if nothing is set up for it. An error is a sentence.
+    /// Sends an alarm's message to the SNS topic or other target that the ARN `action` names. Returns false if no receiver is
+    /// configured for it.
     fn notify<'a>(&'a self, action: &'a str, message: &'a str) -> Boxed<'a, Result<bool, String>>;
 }
 

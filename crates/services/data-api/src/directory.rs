@@ -34,8 +34,7 @@ pub struct Writer {
 /// Finds clusters and secrets in the region of a call.
 #[async_trait]
 pub trait Directory: Send + Sync {
-    /// Whether this directory serves the console's query page. That page reaches every SQL database, and also logs in without a
-    /// secret.
+    /// Whether these lookups serve the console's query page. That page reaches every SQL database, and can log in without a secret.
     fn is_for_console(&self) -> bool;
 
     /// The writer of the cluster with this ARN, if the cluster has the Data API.

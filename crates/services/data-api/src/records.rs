@@ -158,7 +158,7 @@ impl Records {
         }
     }
 
-    /// An item of a batch's answer.
+    /// This result as one item of a `BatchExecuteStatement` response.
     pub(crate) fn update_result(&self) -> Value {
         let ids = self.generated.iter().map(|id| json!({ "longValue": id }));
         json!({ "generatedFields": ids.collect::<Value>() })
@@ -235,7 +235,7 @@ mod tests {
         serde_json::from_str(&answer.unwrap()).unwrap()
     }
 
-    /// The table of JDBC types in "Data API operations reference", and `ResultSetOptions`.
+    /// The expected values come from the table of JDBC types in AWS's "Data API operations reference", and from `ResultSetOptions`.
     #[test]
     fn each_type_becomes_the_field_that_aws_documents() {
         let options = r#"{"resultSetOptions":{"decimalReturnType":"DOUBLE_OR_LONG","longReturnType":"STRING"}}"#;

@@ -31,7 +31,7 @@ pub(crate) enum Step {
     /// Commits the transaction, and fails if it was rolled back instead.
     Commit,
     Rollback,
-    /// Shows that the writer still answers.
+    /// Checks that the writer still answers.
     Ping,
     /// Forgets all that a client has left in the session.
     Reset,

@@ -32,7 +32,7 @@ pub(crate) struct Held {
 }
 
 struct Transaction {
-    /// The ARNs of its cluster and its secret.
+    /// The ARNs of the cluster and the secret that the transaction was begun with.
     owner: [String; 2],
     /// The transaction's session; none while a call uses it.
     held: Option<Held>,
@@ -153,7 +153,7 @@ impl Sessions {
         self.state().transactions.insert(id.to_owned(), transaction);
     }
 
-    /// The session of the request's transaction. The caller must suspend or forget that transaction.
+    /// Takes the session of the request's open transaction. The caller must then `suspend` or `forget` that transaction.
     pub(crate) fn resume(&self, request: &Request) -> Result<Held, Refusal> {
         let id = &request.transaction_id;
         let mut state = self.state();

@@ -35,7 +35,8 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// The batches that follow a failure at this record, in order. As at AWS, a split costs no retry.
+    /// The batches to retry after the Lambda function failed at the record with index `at`, in order. As at AWS, bisecting a batch
+    /// does not count as a retry.
     pub(crate) fn after_failure(self, at: usize, mapping: &Mapping) -> Vec<Batch<'a>> {
         let records = &self.records[at..];
         match (mapping.bisects, at, records.len()) {

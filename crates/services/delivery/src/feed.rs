@@ -26,10 +26,10 @@ const CHECKPOINT_EVERY: Duration = Duration::from_millis(250);
 const BATCH_BYTES: usize = 2 << 20;
 
 pub(crate) trait Sink: Sync {
-    /// The most records of a delivery, and how long to wait for that many.
+    /// The most stream records in one delivery, and how long to wait for that many.
     fn batching(&self) -> (usize, Duration);
 
-    /// A stream's record in the receiver's form. None if it is not wanted.
+    /// Converts a stream record to the sink's format. None if the sink filters it out.
     fn convert(&self, record: Value) -> Option<Value>;
 
     /// Delivers a shard's records. Returns when each is delivered or discarded.
@@ -208,7 +208,7 @@ impl<'a> Feed<'a> {
                     .call(API, "GetShardIterator", &from("TRIM_HORIZON"))
                     .await?
             }
-            // The whole shard has expired, and its children must not wait for it.
+            // The whole stream shard has expired, so treat it as finished: its child shards must not wait for it.
             Err(error)
                 if error.is_not_found()
                     && self.shards().await?.iter().all(|(id, _)| id != shard) =>

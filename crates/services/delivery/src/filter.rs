@@ -53,7 +53,7 @@ fn satisfies(rule: &Value, value: Option<&Value>) -> Option<bool> {
         }
         ("anything-but", other) => !satisfies(other, value)? && value.is_some(),
         ("numeric", Value::Array(bounds)) => {
-            // As at AWS, an item's numbers are texts, and match nothing.
+            // As at AWS, numeric filters never match a DynamoDB item's numbers, which are strings in the event.
             let number = value.and_then(Value::as_f64).unwrap_or(f64::NAN);
             bounds.chunks(2).try_fold(true, |holds, pair| {
                 let bound = pair.get(1)?.as_f64()?;

@@ -97,7 +97,7 @@ impl<'a> Function<'a> {
                     waiting.extend(batch.after_failure(at, self.mapping).into_iter().rev());
                     tokio::time::sleep(backoff(batch.attempts)).await;
                 }
-                // The function did not run, so this costs no retry.
+                // The Lambda function did not run, so this failure does not count against `MaximumRetryAttempts`.
                 Err(error) => {
                     self.feed.report(Some(error.to_string()));
                     waiting.push(batch);

@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 
 use crate::feed::{Feed, Sink, backoff, key_hash};
 
-/// An enabled destination.
+/// A table's enabled Kinesis streaming destination.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct KinesisDestination {
-    /// `table/NAME/stream/LABEL`.
+    /// The source stream, as `table/NAME/stream/LABEL`.
     pub source: String,
     /// The Kinesis data stream.
     pub arn: String,

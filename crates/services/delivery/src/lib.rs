@@ -1,4 +1,5 @@
-//! Delivery to the outside, of tables' changes, events and logs, with the API of event source mappings (`docs/design/delivery.md`).
+//! Delivery of tables' changes, events and logs to external services, and the API of Lambda event source mappings
+//! (`docs/design/delivery.md`).
 //!
 //! Must not know how a table keeps its changes: it reads DynamoDB Streams.
 

@@ -23,23 +23,23 @@ const BATCH_ENTRIES_MAX: usize = 500;
 const BATCH_BYTES_MAX: usize = 1_000_000;
 const ENTRY_BYTES_MAX: usize = 250_000;
 
-/// The receiver of a log.
+/// The destination of an exported log: CloudWatch Logs or Firehose.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LogTarget {
     /// A group of CloudWatch Logs, and a stream in it.
     Stream(String, String),
-    /// A delivery stream.
+    /// A Firehose delivery stream, by name.
     Firehose(String),
 }
 
 /// One log that is exported.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogExport<L> {
-    /// The id of the export's cursor.
+    /// The catalog id of the cursor that records how far this log has been exported.
     pub id: String,
-    /// Identifies the log to its source.
+    /// The handle by which the log's source identifies it.
     pub log: L,
-    /// Its receiver.
+    /// The destination of the exported log.
     pub target: LogTarget,
 }
 
@@ -53,9 +53,9 @@ pub struct LogEntries {
     pub dropped: u64,
 }
 
-/// The services' logs.
+/// The source of the database and cache logs that are exported.
 pub trait LogSource: Send + Sync + 'static {
-    /// Names a log.
+    /// The handle that identifies one exported log.
     type Log: Ord + Clone + Send + Sync;
 
     /// Lists all exported logs.
@@ -93,7 +93,7 @@ pub struct LogJobs<S> {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LogJob<L> {
     Export(LogExport<L>),
-    /// The removal of a cursor whose export is gone.
+    /// The removal of the stored position (cursor) of a log that is no longer exported.
     Forget(String),
 }
 

@@ -14,9 +14,9 @@ pub(crate) const METRICS: &str = "Quorate/Delivery";
 pub(crate) struct Mapping {
     pub(crate) stream_arn: String,
     pub(crate) function_arn: String,
-    /// The access key that created the mapping. Test mode needs it when each key has its own tables.
+    /// The access key that created the event source mapping. Test mode needs it when each key has its own tables.
     pub(crate) access_key: String,
-    /// The time of its creation for `LATEST`, and none for `TRIM_HORIZON`.
+    /// The mapping's starting position in the stream: its creation time for `LATEST`, and none for `TRIM_HORIZON`.
     pub(crate) since: Option<UnixMillis>,
     pub(crate) modified_at: UnixMillis,
     pub(crate) is_disabled: bool,

@@ -1,7 +1,7 @@
-//! Publishes the events of the catalog to topics. Must not know what an event means.
+//! Publishes the catalog's events to SNS topics. Must not know what an event means.
 //!
-//! Invariant: a cursor passes an event only after its delivery. There is no lease, whose expiry would delay the news of a lost
-//! zone: a gateway claims one message at a time, and another gateway takes over a stalled claim.
+//! Invariant: a subscription's cursor passes an event only after its delivery. There is no lease, whose expiry would delay the news
+//! of a lost zone. Instead a gateway claims one message at a time, and another gateway takes over a stalled claim.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,16 +19,17 @@ use crate::model::METRICS;
 
 const CLAIM_TTL: Duration = Duration::from_secs(3);
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
-/// A new cursor starts this far in the past, because its subscription may have been made by a gateway that has died since.
+/// A new event subscription's cursor starts this far in the past, because the gateway that created the subscription may have died
+/// since.
 const LOOK_BACK_MS: u64 = 30_000;
 
 /// An active subscription.
 pub struct Subscription {
-    /// Unique in the region.
+    /// The event subscription's id, unique in the region.
     pub id: String,
     /// An SNS topic's ARN.
     pub topic: String,
-    /// Earlier events are not published.
+    /// Events from before this time are not published.
     pub since: UnixMillis,
 }
 
@@ -52,7 +53,8 @@ pub trait Publisher: Send + Sync + 'static {
     /// The active subscriptions.
     fn subscriptions(&self, view: &View) -> Result<Vec<Subscription>, CatalogError>;
 
-    /// The first events after a revision and since a time. The subscription may have ended.
+    /// The messages of the first transaction after the revision `after` that has events for this subscription, from `since` on. The
+    /// subscription may have ended.
     fn next(
         &self,
         view: &View,
@@ -61,7 +63,7 @@ pub trait Publisher: Send + Sync + 'static {
         since: UnixMillis,
     ) -> Result<Option<Published>, CatalogError>;
 
-    /// Whether this gateway has a receiver for a topic.
+    /// Whether this gateway has a webhook or a forwarded SNS endpoint for this topic.
     fn reaches(&self, topic: &str) -> bool;
 
     /// Publishes a message to a topic. An error is a readable message.
@@ -273,7 +275,8 @@ impl<P: Publisher> Sender<P> {
             }
         }
         *failures = 0;
-        // Advance the cursor even if another gateway took the claim, or a slow receiver would get this message forever.
+        // Advance the subscription's cursor even if another gateway has taken over this message, or a slow receiver would get it
+        // forever.
         let pass = |it: &mut Cursor| {
             it.claimed_by = None;
             std::mem::replace(&mut it.after, revision) < revision

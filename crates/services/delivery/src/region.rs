@@ -16,9 +16,9 @@ use crate::model::{Checkpoint, Mapping};
 pub struct DeliveryRegion {
     /// Its catalog.
     pub catalog: Catalog,
-    /// Its APIs.
+    /// The client for the region's AWS APIs.
     pub client: Client,
-    /// Its metrics.
+    /// The recorder of the region's delivery metrics.
     pub recorder: Recorder,
     /// Reads the Kinesis destinations from the tables' records.
     pub destinations: fn(&View) -> Result<Vec<KinesisDestination>, CatalogError>,

@@ -20,11 +20,11 @@ pub(crate) struct Experiment {
     pub(crate) account: AccountId,
     pub(crate) plan: Plan,
     pub(crate) tags: TagMap,
-    /// Whether it only resolves its targets: `actionsMode` is `skip-all`.
+    /// Whether the FIS experiment only resolves its targets, and injects no fault: `actionsMode` is `skip-all`.
     pub(crate) is_preview: bool,
     pub(crate) progress: Progress,
     pub(crate) actions: BTreeMap<String, Progress>,
-    /// The resolved resources, by target name. Written before any fault begins.
+    /// The resources that the FIS experiment's targets resolved to, by target name. Written before any fault begins.
     pub(crate) resolved: BTreeMap<String, Vec<Resolved>>,
     pub(crate) created_at: UnixMillis,
     /// The digest of the creating request, which tells a retry from a different request with the same client token.
@@ -36,8 +36,8 @@ impl Record for Experiment {
     const VERSION: u32 = 1;
 }
 
-/// A heartbeat record that exists while an experiment may hold faults; its gateway rewrites it to show that it lives. Id: the
-/// experiment's.
+/// A heartbeat record that exists while an FIS experiment may have faults in force. Its gateway rewrites it to show that it is
+/// alive. Id: the experiment's.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Pulse {
     pub(crate) beats: u64,

@@ -17,7 +17,7 @@ pub struct FisRegion {
     pub zones: Vec<ZoneName>,
     /// Its catalog.
     pub catalog: Catalog,
-    /// The APIs that find targets and reboot them: RDS, ElastiCache and DynamoDB.
+    /// The APIs through which FIS experiments find resources and reboot them: RDS, ElastiCache and DynamoDB.
     pub apis: Vec<Arc<dyn Service>>,
     /// The interface for injecting faults into the region and observing its resources.
     pub world: Arc<dyn World>,

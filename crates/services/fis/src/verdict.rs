@@ -84,7 +84,8 @@ impl Watch {
         since.is_some_and(|since| self.last_ms - since >= STEADY_MS)
     }
 
-    /// The finding for the resource `id`. With `must_fail_over`, it fails if the writer did not change.
+    /// The observed effect of the fault on the resource `id`. With `must_fail_over`, it counts as a failure if the writer did not
+    /// change.
     pub(crate) fn finding(&self, id: &str, must_fail_over: bool) -> Finding {
         let from = &self.before.writer;
         let to = &self.last.writer;
@@ -133,7 +134,7 @@ impl Watch {
     }
 }
 
-/// The verdict on an experiment with these findings.
+/// The summary sentence for an FIS experiment, from its faults' observed effects.
 pub(crate) fn verdict(findings: &[&Finding]) -> String {
     if findings.is_empty() {
         return String::from("Verdict: none. No fault was observed.");

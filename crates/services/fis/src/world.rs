@@ -52,7 +52,7 @@ pub struct Hold {
     pub id: String,
     /// The fault.
     pub fault: Fault,
-    /// How long it is meant to last.
+    /// How long the injected fault is meant to last.
     pub duration: Duration,
 }
 
@@ -61,7 +61,7 @@ pub struct Hold {
 pub struct Sight {
     /// The location of the resource's writer, such as `us-east-1a`; empty if it has no single writer.
     pub writer: String,
-    /// Whether it takes writes; none where that cannot be seen, or it is not meant to.
+    /// Whether the resource accepts writes; none if that cannot be observed, or it is not meant to.
     pub takes_writes: Option<bool>,
     /// Whether no reboot or failover is under way.
     pub is_settled: bool,
@@ -75,10 +75,10 @@ pub struct Sight {
 
 /// Fault injection and internal observation for one region.
 pub trait World: Send + Sync {
-    /// Begins a fault. The answer says what else the fault hits, and is empty if it hits only its target.
+    /// Injects a fault. Returns a description of what else the fault affects, which is empty if it affects only its target.
     fn inject<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<String, Trouble>>;
 
-    /// Releases an action's claim on a fault. Does nothing if it was never injected, or is already released.
+    /// Releases an FIS action's claim on an injected fault. Does nothing if it was never injected, or is already released.
     fn undo<'a>(&'a self, hold: &'a Hold) -> Boxed<'a, Result<(), Trouble>>;
 
     /// Polls a resource's state; none when it is gone.

@@ -1,6 +1,7 @@
 //! The encryption of one member's folder.
 //!
-//! Invariant: a driver reads its folder only after [`EncryptedFolder::unlock`]. A locked folder looks as if it had no data.
+//! Invariant: a member's reconcile loop reads its folder only after [`EncryptedFolder::unlock`]. A locked folder looks as if it had
+//! no data.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,11 +16,12 @@ use quorate_engines::fscrypt::{
 };
 use quorate_engines::{EngineError, make_open_dir};
 
-/// The subject prefix of nodes' warnings about unencrypted folders. A file of this name says that the event was written.
+/// The subject prefix of nodes' warnings about unencrypted folders. A marker file of this name records that the event about the
+/// folder was emitted.
 pub const UNENCRYPTED: &str = "unsealed";
 /// Advice on how to get a file system that supports encryption.
 pub const REMEDY: &str = "Keep the data folder on ext4 or F2FS with encryption turned on, as by `tune2fs -O encrypt DEVICE`.";
-/// The purpose of the secret that all folders' keys are derived from.
+/// The name of the region's secret from which all folders' encryption keys are derived.
 const SECRET: &str = "folders";
 
 /// Why a folder was not encrypted or unlocked.
@@ -67,7 +69,7 @@ impl EncryptedFolder {
         }
     }
 
-    /// Unlocks the folder if an earlier run has encrypted it. True if this call did so.
+    /// Unlocks the folder if it was encrypted before the node restarted. Returns true if this call unlocked it.
     ///
     /// # Errors
     /// Among other causes, if the key from the catalog does not match the folder's.
@@ -136,7 +138,7 @@ impl EncryptedFolder {
         let note = self.folder.join(UNENCRYPTED);
         if !note.exists() {
             self.catalog.commit(event(&sentence)).await?;
-            // A full disk must not keep the member from its work.
+            // Only log a failure to create the marker file: a full disk must not stop the member's reconcile loop.
             if let Err(error) = std::fs::File::create_new(note) {
                 tracing::warn!(%error, resource, "an event will be repeated after the next start");
             }

@@ -1,4 +1,4 @@
-//! The setting `require_sealed_storage`, as the APIs see it.
+//! The setting `require_sealed_storage`, which makes the APIs refuse encrypted resources if a node cannot encrypt its files.
 
 use quorate_control::{CatalogError, NodeRecord, View};
 

@@ -57,7 +57,7 @@ pub(crate) enum Kind {
     Policy,
 }
 
-/// The API's words for a kind of entity.
+/// The names that the IAM API uses for one kind of entity.
 pub(crate) struct Words {
     pub(crate) noun: &'static str,
     pub(crate) plural: &'static str,
@@ -118,7 +118,7 @@ pub(crate) struct Entity {
     pub(crate) boundary: Option<String>,
     /// The secret that signs this entity's session tokens. No client ever sees it.
     pub(crate) session_secret: String,
-    /// The ids of a user's groups.
+    /// The ids of the IAM groups that a user belongs to.
     pub(crate) groups: BTreeSet<String>,
     pub(crate) keys: BTreeMap<String, Key>,
     /// A role's trust policy.
@@ -178,7 +178,7 @@ impl Entity {
         }
     }
 
-    /// Returns the new key's id.
+    /// Creates an access key for this user, and returns its id.
     pub(crate) fn add_key(&mut self) -> String {
         let (id, secret) = generate_key();
         self.keys.insert(

@@ -18,7 +18,8 @@ use crate::model::{Entity, generate_id};
 const PREFIX: &str = "q1.";
 pub(crate) const TOKEN_BYTES_MAX: usize = 6_144;
 
-/// The claims of a token. A release that does not know a claim refuses the token, because a claim may narrow it.
+/// The claims of an STS session token. A release refuses a token with an unknown claim, because that claim may restrict the
+/// session.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Session {

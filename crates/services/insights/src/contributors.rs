@@ -1,4 +1,5 @@
-//! The history of DynamoDB's Contributor Insights. Each rule is a resource of the store, and each gateway writes keys of its own.
+//! The stored counts of DynamoDB's Contributor Insights. Each rule is a resource in the load history store, and each gateway writes
+//! its own keys.
 
 use std::ops::Range;
 use std::sync::Arc;

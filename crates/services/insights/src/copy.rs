@@ -1,4 +1,4 @@
-//! A voter's copy of the database load history: serves it, enforces retention, and fills its gaps from the other zones.
+//! A voter's copy of the Performance Insights history: serves it, enforces retention, and fills its gaps from the other zones.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -22,12 +22,12 @@ const DIGESTS: &str = "insights.digests";
 const HOUR: &str = "insights.hour";
 const UPKEEP_EVERY_MINUTES: u64 = 5;
 
-/// One voter's copy of the load history. Cheap to clone.
+/// One voter's copy of the Performance Insights history. Cheap to clone.
 #[derive(Clone)]
 pub struct HistoryCopy(Arc<Store>);
 
 impl HistoryCopy {
-    /// Creates the history store in `folder`, and registers its RPC handlers.
+    /// Creates the store of the Performance Insights history in `folder`, and registers its RPC handlers.
     pub fn new(folder: PathBuf, cipher: Cipher, router: &mut Router) -> HistoryCopy {
         let copy = HistoryCopy(Arc::new(Store::new(folder, cipher)));
         copy.answer(router, WRITE, |store, resource, load| {

@@ -1,4 +1,4 @@
-//! Counts of active sessions over time. This is also format 1 of the stored history.
+//! Counts of active sessions over time. These types are also format 1 of the stored Performance Insights history.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -31,7 +31,7 @@ impl Key {
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Slot {
     pub(crate) samples: u64,
-    /// Of a period: the fewest and the most sessions in one sample.
+    /// The fewest and the most active sessions in any one sample of this period; none for a single second.
     pub(crate) extremes: Option<[u64; 2]>,
     /// Session counts by the id of their combination of dimensions, summed over the samples.
     pub(crate) counts: BTreeMap<u64, u64>,
@@ -45,7 +45,7 @@ pub(crate) struct Load {
     pub(crate) texts: BTreeMap<u64, String>,
 }
 
-/// The times of a query. Periods are counted from the start.
+/// The time range and period length of a query. Periods are counted from the range's start.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Span {
     pub(crate) seconds: Range<u64>,
@@ -92,7 +92,7 @@ impl Load {
         self.slots.insert(at_s, slot);
     }
 
-    /// Merges another replica of the history. The higher count wins, so merging is commutative and idempotent.
+    /// Merges in another zone's copy of the same session samples. The higher count wins, so merging is commutative and idempotent.
     pub(crate) fn merge(&mut self, other: Load) {
         for (at_s, slot) in other.slots {
             let own = self.slots.entry(at_s).or_default();

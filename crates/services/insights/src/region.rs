@@ -1,4 +1,4 @@
-//! The client of the load history. Writes and reads go to all voters and wait for a majority.
+//! The client of the Performance Insights history. Writes and reads go to all voters and wait for a majority.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -20,7 +20,8 @@ use crate::region::InsightsRegion;
 use crate::sessions::{CPU, Session, connect};
 use crate::store::HOUR_S;
 
-/// The seconds of samples in one batch, which a node loses if it dies. It divides an hour, so that a batch belongs to one file.
+/// The seconds of session samples in one batch, which a node loses if it dies. It divides an hour, so that a batch belongs to one
+/// hourly file.
 const BATCH_S: u64 = 5;
 /// The most distinct combinations of session dimensions per hour. Further sessions keep only their wait event.
 const KEYS_MAX: usize = 4_000;

@@ -88,7 +88,7 @@ fn token(text: &str, first: char, dialect: Dialect) -> (Token, usize) {
         {
             line()
         }
-        // MySQL runs the text of such a comment, and its literals may have the comment's end in them.
+        // MySQL executes the text of a `/*! … */` comment, and a literal in it may contain `*/`.
         '/' if !is_postgres && (text.starts_with("/*!") || text.starts_with("/*M!")) => {
             (Token::Other, 2)
         }
@@ -105,7 +105,8 @@ fn token(text: &str, first: char, dialect: Dialect) -> (Token, usize) {
     }
 }
 
-/// Turns the last item into an ellipsis if it repeats the one before it, so that lists of any length are one statement.
+/// Turns a SQL list's last item into an ellipsis if it repeats the previous one, so that lists of any length normalize to one
+/// statement.
 fn fold(out: &mut String, start: usize) {
     let (before, item) = out.split_at(start);
     let Some(list) = before.trim_end().strip_suffix(',') else {

@@ -14,7 +14,7 @@ pub(crate) const HOUR_S: u64 = 3_600;
 /// A later format gets another file extension, so that this release leaves its files alone.
 const ENDING: &str = ".v1";
 const CONTEXT: &[u8] = b"insights 1";
-/// The size limit of the history. Beyond it, the oldest hours of all instances are deleted early.
+/// The size limit of the Performance Insights history. Beyond it, the oldest hours of all instances are deleted early.
 pub(crate) const BYTES_MAX: u64 = 1 << 30;
 /// The most dimension keys in one reply.
 const KEYS_MAX: usize = 20_000;
@@ -76,7 +76,8 @@ impl Store {
         Ok(hours)
     }
 
-    /// Stores samples of one hour. They are not synced: two other zones have them, and commits must not wait behind them.
+    /// Stores one hour's session samples, without fsync. Two other zones have them too, and databases' commits must not wait behind
+    /// them.
     pub(crate) fn write(&self, resource: &str, load: &Load) -> io::Result<Option<PathBuf>> {
         let Some(at_s) = load.slots.keys().next() else {
             return Ok(None);
@@ -163,8 +164,8 @@ impl Store {
             .collect())
     }
 
-    /// Compacts each retained hour into one file, and deletes expired hours and unlisted resources. Returns the first hour within
-    /// the size limit.
+    /// Compacts each retained hour of samples into one file, and deletes expired hours and the resources not in `first_hours`.
+    /// Returns the first hour within the size limit.
     pub(crate) fn tidy(
         &self,
         first_hours: &BTreeMap<String, u64>,
@@ -196,7 +197,8 @@ impl Store {
         let mut first = 0;
         for (hour, path) in kept.into_iter().rev() {
             bytes += path.metadata()?.len();
-            // Hours near the size limit are not fetched again, or the zones would hand them back and forth.
+            // Do not refetch from other zones the old hours that are near the size limit. Otherwise the zones would keep deleting
+            // and restoring them.
             if bytes > bytes_max / 10 * 9 {
                 first = first.max(hour + 1);
             }

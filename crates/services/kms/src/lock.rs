@@ -1,7 +1,8 @@
-//! Locks mark KMS keys that are not enabled. They are the only fact that other services learn of a key (`docs/design/kms.md`).
+//! Lock records mark KMS keys that are not enabled. They are the only fact that other services learn of a key
+//! (`docs/design/kms.md`).
 //!
 //! Invariant: a key has a lock exactly while it is not enabled. The lock outlives a deleted key, which would otherwise look like a
-//! foreign one. Foreign keys lock nothing.
+//! key that Quorate never had. Such foreign keys lock nothing.
 
 use std::fmt;
 
@@ -107,8 +108,8 @@ pub fn require_usable(view: &View, key: Option<&str>) -> Result<(), KeyError> {
     Lock::of(view, key)?.map_or(Ok(()), |lock| Err(KeyError::Locked(lock)))
 }
 
-/// The name that a resource stores for a KMS key. For one of our keys it is the ARN, so that an alias may later move to another
-/// key. A foreign name stays as it is.
+/// The name that a resource stores for a KMS key. For a key in this region it is the ARN, so that an alias may later move to
+/// another key. An unknown name stays as it is.
 ///
 /// # Errors
 /// As [`KeyError`].
@@ -117,7 +118,7 @@ pub fn bind(view: &View, name: &str) -> Result<String, KeyError> {
     Ok(find::<KmsKey>(view, name)?.map_or_else(|| name.to_owned(), |key| key.record.arn))
 }
 
-/// Replaces a key, or deletes it if `after` is none, together with its lock.
+/// Replaces a KMS key's record, or deletes it if `after` is none. Also updates the lock record that marks the key as unusable.
 pub(crate) fn write_key(
     view: &View,
     before: &Stored<KmsKey>,

@@ -79,7 +79,7 @@ impl Via<'_> {
     /// The operations that a caller needs to encrypt a resource with a KMS key.
     pub const ATTACH: &'static [&'static str] = &["DescribeKey", "CreateGrant"];
 
-    /// The permissions that the caller needs on a key. A foreign or managed key needs none.
+    /// The permissions that the caller needs on a KMS key. An AWS-managed key, or one that this region does not have, needs none.
     ///
     /// # Errors
     /// When a record cannot be read.
@@ -116,7 +116,7 @@ impl Via<'_> {
             .collect())
     }
 
-    /// As [`Via::source_needs`], for a key that another region may have.
+    /// The permission needed on the KMS key of restored, copied or replicated data, when that key may be in another region.
     #[must_use]
     pub fn foreign_need(&self, key_arn: &str, operation: &str) -> Need {
         let need = self.describe(Need::new(format!("kms:{operation}"), key_arn));

@@ -39,7 +39,7 @@ pub enum NeighbourError {
 }
 
 impl NeighbourError {
-    /// Whether another attempt would end the same way.
+    /// Whether the error is permanent, so that a retry would fail too.
     #[must_use]
     pub fn is_final(&self) -> bool {
         matches!(
@@ -60,7 +60,7 @@ impl Neighbour {
         }
     }
 
-    /// Calls a method that the region has passed to [`offer`].
+    /// Calls an RPC method that the other region has registered with [`offer`].
     ///
     /// # Errors
     /// After `Link` the request may have been executed.

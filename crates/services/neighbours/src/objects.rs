@@ -19,7 +19,8 @@ use crate::Shares;
 use crate::neighbour::{Neighbour, NeighbourError};
 
 const PART: &str = "archive.part";
-/// The size of one part of an object. All parts in flight must pass a link of 10 Mbit/s within a call's time limit.
+/// The size of one part in which an archive object is fetched from another region. All parts in flight must pass a 10 Mbit/s link
+/// within the RPC timeout.
 const PART_BYTES: usize = 1 << 20;
 const PARTS_IN_FLIGHT: usize = 3;
 

@@ -1,7 +1,6 @@
-//! The folders of this region's archive that a linked region may read: those of the backups that it copies or follows.
+//! The folders of this region's archive that a linked region may read: those of the backups that it copies or replicates.
 //!
-//! Invariant: another region's read permission (share) ends a day after its last use at the latest, and a use keeps it for at
-//! least half a day.
+//! Invariant: another region's read permission (share) expires between half a day and a day after its last use.
 
 use std::collections::BTreeSet;
 

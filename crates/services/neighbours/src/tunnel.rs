@@ -1,6 +1,6 @@
-//! A connection into another region, carried by calls: one at a time in each direction.
+//! A byte stream into another region, carried by RPCs, one at a time in each direction.
 //!
-//! Invariant: no call is repeated. Any failure ends the tunnel, so bytes never go missing or come twice within one.
+//! Invariant: no RPC is repeated. Any failure ends the tunnel, so bytes are never lost or duplicated within one.
 
 use std::collections::HashMap;
 use std::io;
@@ -23,15 +23,15 @@ use crate::neighbour::{Neighbour, NeighbourError, offer};
 const OPEN: &str = "tunnel.open";
 const SEND: &str = "tunnel.send";
 const RECEIVE: &str = "tunnel.receive";
-/// The most bytes of one call. At a round trip of 40 ms that is 50 MB/s.
+/// The most bytes that one RPC of a cross-region tunnel carries. At a round trip of 40 ms that is 50 MB/s.
 const WINDOW_BYTES: usize = 2 << 20;
-/// How long a call waits for bytes; well below its time limit.
+/// How long a tunnel's receive RPC waits for bytes. It is well below the RPC timeout.
 const RECEIVE_WAIT: Duration = Duration::from_secs(1);
 /// The idle timeout of a tunnel. Until it expires, the source engine considers its replica connected.
 const SILENCE_MAX: Duration = Duration::from_secs(8);
 const TUNNELS_MAX: usize = 4_096;
 
-/// The answering end of one tunnel.
+/// The server-side end of a cross-region tunnel.
 struct End {
     reader: tokio::sync::Mutex<ReadHalf<DuplexStream>>,
     writer: tokio::sync::Mutex<WriteHalf<DuplexStream>>,

@@ -37,7 +37,7 @@ pub(crate) async fn follow(
             .borrow()
             .as_ref()
             .is_some_and(|it| it.reason.is_none());
-        // Do not keep probing a healthy cluster that can pause: the logins would keep it awake.
+        // Do not keep probing a healthy serverless cluster: the logins would keep it from pausing.
         let repeats = !is_well || !setup.database.is_some_and(|it| it.pauses);
         tokio::select! {
             _ = setups.changed() => {}

@@ -21,7 +21,7 @@ use crate::running::Running;
 use crate::site::Site;
 
 const POLL_EVERY: Duration = Duration::from_millis(500);
-/// The polling interval while transactions finish before a planned change, and all other clients wait.
+/// The polling interval while a DB proxy drains its transactions before a planned failover or reboot, and all other clients wait.
 const DRAIN_POLL_EVERY: Duration = Duration::from_millis(5);
 
 /// The proxies of one region.
@@ -164,8 +164,8 @@ impl Proxies {
         })
     }
 
-    /// Writes this gateway's reports to the catalog. It runs apart from `follow`, so that routes still change during a catalog
-    /// election.
+    /// Writes this gateway's DB proxy reports to the catalog. It runs apart from the reconcile loop, so that routes still change
+    /// during a catalog election.
     async fn send_reports(&self) {
         let mut reports = self.report.subscribe();
         loop {

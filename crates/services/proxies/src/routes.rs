@@ -21,7 +21,7 @@ pub(crate) struct Setup {
     pub(crate) database: Option<Database>,
     /// The routes to the writer and to the readers.
     pub(crate) routes: [Route; 2],
-    /// The active drain requests, by id.
+    /// The active requests to drain transactions before a failover or reboot, by id.
     pub(crate) drains: Vec<(String, Drain)>,
 }
 
@@ -85,7 +85,7 @@ impl Setup {
             Program::of_version(&it.engine_version).title(),
             program_version(&it.engine_version),
         ) {
-            // Drivers strip the prefix, which MariaDB 10 sends for old replicas of MySQL.
+            // Add the `5.5.5-` version prefix, which MariaDB 10 sends for the sake of old MySQL replicas. Client drivers strip it.
             ("MariaDB", version) => format!("5.5.5-{version}-MariaDB"),
             (_, version) => version.to_owned(),
         };
@@ -130,7 +130,7 @@ fn routes(view: &View, database: &Database) -> Result<[Route; 2], CatalogError> 
         |id| route(&id),
     )?;
     let writer = route(&database.writer_endpoint())?;
-    // A cluster's reader endpoint falls back on the writer. A read-only endpoint must not.
+    // A cluster's reader endpoint falls back on the writer. A DB proxy's read-only endpoint must not.
     readers
         .targets
         .retain(|server| !writer.targets.contains(server));

@@ -100,7 +100,7 @@ async fn maintain(host: &ProxyHost, proxy: &dyn Proxy) {
     loop {
         tokio::select! {
             () = tokio::time::sleep(Duration::from_secs(1)) => proxy.maintain(),
-            // Renew pooled connections when secrets change. Otherwise a password that the database never accepted would give
+            // Replace pooled connections when the secrets change. Otherwise a password that the database never accepted would give
             // access to them.
             _ = secrets.changed() => proxy.renew_connections(),
         }

@@ -35,7 +35,7 @@ pub trait GatewayServices: Send + Sync {
     /// TLS with a certificate for the region's endpoints. Waits for the first one.
     async fn acceptor(&self) -> TlsAcceptor;
 
-    /// The further hosts by which clients reach endpoints.
+    /// The additional host names by which clients reach endpoints.
     fn endpoint_names(&self) -> Vec<String>;
 
     /// Resumes a paused instance behind a database's endpoint.

@@ -14,21 +14,21 @@ use serde_json::Value;
 
 use crate::protocol::encode;
 
-/// The caller on whose behalf work goes on after the call. It holds no secret key.
+/// The identity under which background work calls AWS APIs after the original call has returned. It holds no secret key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Actor {
     /// The key's id.
     pub access_key: String,
     /// Its session token.
     pub token: Option<String>,
-    /// A role whose permissions count in place of the key's, if Quorate has that role.
+    /// An IAM role whose permissions apply instead of the access key's, if Quorate has that role.
     pub role: Option<String>,
-    /// Whether there is no key. Without the role, the work then counts as authorized beforehand.
+    /// Whether the actor has only a role, and no access key. If Quorate lacks that role, the work counts as already authorized.
     #[serde(skip)]
     pub is_role_only: bool,
-    /// The service that acts, for `aws:CalledVia`. None if the work was authorized beforehand, and is not checked again.
+    /// The service that makes the calls, for `aws:CalledVia`. None if the work was already authorized, and is not checked again.
     pub via: Option<String>,
-    /// Emulators build URLs from the host that the client called.
+    /// The `Host` header of the original call. It is passed on, because emulators build URLs from it.
     pub host: Option<String>,
 }
 
@@ -50,7 +50,7 @@ impl Actor {
         }
     }
 
-    /// A service with a role, for work that its caller was authorized for.
+    /// The actor for a service that assumes `role`, for work that its caller was already authorized for.
     pub fn of_role(role: &str, service: &str) -> Actor {
         Actor {
             access_key: service.to_owned(),
@@ -74,15 +74,15 @@ impl Actor {
 /// Whether a call goes to Quorate or to the forwarded endpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Route {
-    /// The endpoint that a client's call would reach.
+    /// The call goes wherever a client's call would go: to Quorate or to the external endpoint.
     Public,
     /// The call goes to Quorate's own service.
     Own,
-    /// The endpoint to which the service is forwarded.
+    /// The call goes to the external endpoint to which the service is forwarded.
     Forwarded,
 }
 
-/// A gateway's services and other endpoints.
+/// Sends calls to a gateway's own services, or to the external endpoints that it forwards to.
 pub trait Endpoints: Send + Sync {
     /// Whether another endpoint is set for this signing name.
     fn forwards(&self, service: &str) -> bool;
@@ -167,7 +167,7 @@ fn tree(body: &[u8]) -> Value {
         .unwrap_or_default()
 }
 
-/// The APIs of one region, as one actor calls them.
+/// A client for one region's AWS APIs, which calls them under one identity.
 #[derive(Clone)]
 #[allow(missing_docs, reason = "the fields have their types' names")]
 pub struct Client {
@@ -179,7 +179,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// The same APIs for another actor.
+    /// A client for the same APIs that calls them under another identity.
     #[must_use]
     pub fn acting_as(&self, actor: Actor) -> Client {
         Client {
@@ -188,7 +188,7 @@ impl Client {
         }
     }
 
-    /// A client for the same actor, with this route.
+    /// A client with the same identity, whose calls go to Quorate or to the external endpoint as `route` says.
     #[must_use]
     pub fn routed(&self, route: Route) -> Client {
         Client {

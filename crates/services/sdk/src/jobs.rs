@@ -1,7 +1,7 @@
-//! Long jobs that one of a region's gateways runs.
+//! Long background jobs, which one of a region's gateways runs under a lease.
 //!
-//! Invariant: the holder of the lease drops its jobs before another gateway may take it. A paused holder can still finish a call, so jobs
-//! write conditionally.
+//! Invariant: the lease's holder drops its jobs before another gateway may take the lease. A paused holder can still finish a call,
+//! so jobs write conditionally.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

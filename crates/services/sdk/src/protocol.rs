@@ -34,7 +34,7 @@ const APIS: &[(&str, &str, Protocol)] = &[
     ("ssm", "ssm", Protocol::Json("1.1", "AmazonSSM")),
 ];
 
-/// Operation, method, path, and the parameter that ends the path.
+/// Lambda's REST routes: operation, HTTP method, path, and the parameter that ends the path.
 #[rustfmt::skip]
 pub const LAMBDA_ROUTES: &[(&str, &str, &str, Option<&str>)] = &[
     ("CreateEventSourceMapping", "POST", "/2015-03-31/event-source-mappings", None),

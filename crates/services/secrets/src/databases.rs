@@ -5,15 +5,15 @@ use quorate_wire::frame::TagMap;
 
 /// The instance or cluster of one secret.
 pub struct Database {
-    /// The key of the tag that has its ARN. AWS's rotation functions look for it.
+    /// The key of the secret's tag that holds the database's ARN. AWS's rotation functions look for it.
     pub arn_tag: &'static str,
-    /// The end of its ARN, as in `db:shop`.
+    /// The last part of the database's ARN, as in `db:shop`.
     pub resource: String,
     /// Its tags.
     pub tags: TagMap,
-    /// Whether it can take a password at once.
+    /// Whether the database is available, so that it can apply a new password at once.
     pub is_available: bool,
-    /// Whether the newest password has not reached its engine.
+    /// Whether the secret's newest password has not been applied to the database's engine yet.
     pub awaits_password: bool,
 }
 

@@ -13,13 +13,13 @@ pub(crate) const API: &str = "resourcegroupstaggingapi";
 
 pub(crate) struct Source {
     pub(crate) service: &'static str,
-    /// Operations, with the paths of the ARNs in their answers.
+    /// The service's listing operations, each with the path of the ARNs in its response.
     lists: &'static [(&'static str, &'static str)],
-    /// The name of a page's token in answers, and in requests.
+    /// The name of the pagination token in responses, and its name in requests.
     token: [&'static str; 2],
-    /// The parameter that takes an ARN.
+    /// The request parameter of the tag operations that takes the resource's ARN.
     parameter: &'static str,
-    /// The operation that reads tags, and their path.
+    /// The operation that reads a resource's tags, and the path of the tags in its response.
     read: [&'static str; 2],
     /// The operations that add and remove tags.
     write: [&'static str; 2],

@@ -1,5 +1,5 @@
-//! The permissions that each operation needs. The scaler acts as an administrator, so its user must hold the permission to scale
-//! by hand.
+//! The permissions that each operation needs. Auto scaling acts as an administrator, so its user must hold the permission to make
+//! the same changes by hand.
 
 use quorate_wire::access::Need;
 use quorate_wire::access::{Lookup, keys};

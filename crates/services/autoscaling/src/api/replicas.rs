@@ -1,5 +1,5 @@
-//! DynamoDB's `DescribeTableReplicaAutoScaling` and `UpdateTableReplicaAutoScaling`: a second API for the targets of a global
-//! table.
+//! DynamoDB's `DescribeTableReplicaAutoScaling` and `UpdateTableReplicaAutoScaling`: a second API for a global table's scalable
+//! targets.
 
 use std::sync::Arc;
 

@@ -10,7 +10,7 @@ use crate::dimension::Scalable;
 use crate::model::Target;
 use crate::region::ScalingRegion;
 
-/// The size limit of a target's policies and schedules. Every process of a region holds a copy of the catalog.
+/// The size limit of a scalable target's policies and schedules. Every process of a region holds a copy of the catalog.
 const TARGET_BYTES_MAX: usize = 64 << 10;
 pub(super) const NO_OBJECT: &str = "ObjectNotFoundException";
 

@@ -202,7 +202,7 @@ fn is_executed(stack: &Stack, set: &ChangeSet) -> bool {
     stack.operation.change_set.as_ref() == Some(&set.arn)
 }
 
-/// Adds a change set's removal to a transaction. An executed one's definition is kept, because the stack uses it.
+/// Adds a change set's removal to a transaction. An executed change set's template is kept, because the stack uses it.
 fn without(txn: Txn, stack: &Stack, set: &Stored<ChangeSet>) -> Txn {
     if is_executed(stack, &set.record) {
         txn.remove(set)

@@ -1,4 +1,4 @@
-//! The stack, the definition and the permissions that a request names.
+//! Resolves the stack, the template with its parameters, and the permissions of a CloudFormation request.
 
 use quorate_control::Stored;
 use quorate_sdk::Client;
@@ -152,7 +152,7 @@ impl Request<'_> {
         Ok(definition)
     }
 
-    /// The changes that a definition makes to a stack. None if the stack already has this definition.
+    /// The resource changes that a new template and parameters would make to a stack. None if the stack already has them.
     pub(super) fn changes(
         &self,
         stack: &Stack,

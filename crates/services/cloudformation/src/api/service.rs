@@ -84,7 +84,7 @@ fn element(name: &str, value: &Value) -> Element {
         Value::Array(items) => {
             Element::new(name.to_owned()).with_all(items.iter().map(|item| element("member", item)))
         }
-        // The XML writer has no carriage return, and would put U+FFFD into a template.
+        // Replace CRLF: the XML writer cannot encode a carriage return, and would put U+FFFD into a template.
         scalar => Element::text(name.to_owned(), text(scalar).replace("\r\n", "\n")),
     }
 }
@@ -125,7 +125,8 @@ impl CloudFormationService {
         CloudFormationService(Stacks(regions))
     }
 
-    /// The answer of the forwarded endpoint, if only that has the call's stack or change set. Any error on the way leaves the call to us.
+    /// The external CloudFormation endpoint's response, if only that endpoint has the call's stack or change set. After any error,
+    /// the call is served here.
     async fn answer_elsewhere(&self, call: &Call) -> Option<Response<Bytes>> {
         let region = self
             .0

@@ -90,7 +90,8 @@ impl Request<'_> {
         mut txn: Txn,
     ) -> Reply {
         if status == Status::UpdateInProgress {
-            // A failed stack may be updated only without rollback, which would also remove what the failed operation has created.
+            // A failed stack may be updated only with rollback disabled. A rollback would also remove what the failed operation has
+            // created.
             let has_failed = matches!(stack.status, Status::CreateFailed | Status::UpdateFailed);
             require(
                 !has_failed || operation.on_failure == OnFailure::DoNothing,

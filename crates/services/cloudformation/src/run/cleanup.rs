@@ -1,4 +1,5 @@
-//! Removes resources by their policies. A resource outlives all that depend on it, so a protected database keeps its key.
+//! Removes a stack's resources according to their deletion policies. A resource outlives all that depend on it, so a protected
+//! database keeps its KMS key.
 
 use std::cmp::Reverse;
 
@@ -78,7 +79,8 @@ impl Job<'_> {
         kept: &[Resource],
         abandons: bool,
     ) -> Result<Vec<String>> {
-        // Templates leave dependencies out, as when two resources get a name from one parameter. The order of creation has worked.
+        // Delete in reverse order of creation, which is known to work. Templates omit some dependencies, as when two resources get
+        // a name from one parameter.
         left.sort_by_key(|resource| Reverse(resource.position));
         let mut stuck: Vec<Resource> = Vec::new();
         let mut failures = Vec::new();

@@ -1,4 +1,5 @@
-//! Brings each resource to the stack's definition, for a creation, an update or a rollback. It deletes nothing that existed before.
+//! Brings each resource in line with the stack's template, for a creation, an update or a rollback. It deletes nothing that existed
+//! before.
 
 use std::collections::BTreeMap;
 

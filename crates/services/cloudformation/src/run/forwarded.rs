@@ -1,4 +1,5 @@
-//! Resources of other services. Each is a stack of its own at the forwarded endpoint, whose outputs are its attributes.
+//! Stack resources of services that Quorate lacks. Each becomes a one-resource stack at the external CloudFormation endpoint, whose
+//! outputs are its attributes.
 
 use std::time::{Duration, Instant};
 
@@ -13,7 +14,7 @@ use crate::model::Resource;
 use crate::references::resolve;
 
 const READY_WITHIN: Duration = Duration::from_secs(900);
-/// The logical id in the forwarded stack. Generated names contain it, so it is short.
+/// The resource's logical id in its one-resource stack at the external endpoint. Generated names contain it, so it is short.
 const ID: &str = "R";
 
 impl Job<'_> {
@@ -57,7 +58,7 @@ impl Job<'_> {
         resource: &mut Resource,
     ) -> Result<()> {
         let kind = &declared.kind;
-        // An emulator that cannot run the function waits for its answer for ever.
+        // Refuse custom resources: an emulator that cannot run their Lambda function would wait for its answer forever.
         if self.region.skips_other_types
             && resource.applied.is_null()
             && resource.deployed.properties.get("ServiceToken").is_some()
@@ -106,7 +107,7 @@ impl Job<'_> {
                 text(&stack, "StackStatusReason")
             )));
         }
-        // Emulators skip a type that they lack, and report success.
+        // Check that the resource was really created: emulators skip a resource type that they lack, and report success.
         let listed = self
             .ask("DescribeStackResources", resource)
             .await?
@@ -145,7 +146,7 @@ fn template(declared: &Declared, resource: &Resource) -> Value {
         .iter()
         .enumerate()
         .map(|(number, name)| {
-            // moto lacks this attribute, which has the same value.
+            // moto lacks a state machine's `Arn` attribute, so use `Ref`, which has the same value.
             let is_ref = name == REF
                 || (name == "Arn" && declared.kind == "AWS::StepFunctions::StateMachine");
             let value = if is_ref {
@@ -170,7 +171,8 @@ fn read_attributes(stack: &Value, declared: &Declared, resource: &mut Resource) 
             .iter()
             .find(|output| text(output, "OutputKey") == format!("A{number}"))
             .map(|output| text(output, "OutputValue"));
-        // For a value that it lacks, moto prints the expression or a Python object.
+        // For an attribute that it lacks, moto outputs the `Fn::GetAtt` expression or a Python object. Ignore those; `Ref` falls
+        // back on the resource's name.
         let own_name = resource.deployed.properties["Name"]
             .as_str()
             .unwrap_or(&resource.identity.name);

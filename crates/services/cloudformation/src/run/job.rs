@@ -1,5 +1,5 @@
-//! The job that runs one stack's operation. Every write requires the stack's revision, so a cancellation or another gateway ends
-//! the job.
+//! The background job that runs one stack operation. Every write is conditional on the stack's revision, so a cancellation or
+//! another gateway ends the job.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -40,7 +40,7 @@ impl Jobs for StackRegion {
             return Ok(());
         };
         let mut job = Job::new(self, stored);
-        // Fences an earlier job of this stack.
+        // Rewrite the stack's record unchanged, which fences any earlier job of this stack.
         job.stored.revision = self.catalog.commit(Txn::new().hold(&job.stored)).await?;
         job.run_until(|_| false).await
     }
@@ -95,7 +95,7 @@ impl<'a> Job<'a> {
         self.commit(Txn::new().put(&resource.id, resource)).await
     }
 
-    /// Writes a resource with an event. The end of its deletion removes its record.
+    /// Writes a stack resource's new status, with an event. A completed deletion removes the resource's record.
     pub(super) async fn report(
         &self,
         resource: &mut Resource,
@@ -133,7 +133,7 @@ impl<'a> Job<'a> {
         Ok(())
     }
 
-    /// The pause between polls, which grows with the time since the first.
+    /// Sleeps between two polls of a resource. The pause grows with the time since the first poll.
     pub(super) async fn pause(&self, since: Instant, within: Duration) -> Result<()> {
         if since.elapsed() > within {
             return Err(failed(format!(
@@ -148,7 +148,7 @@ impl<'a> Job<'a> {
         self.check_deadline()
     }
 
-    /// A call that is safe to repeat. None if its resource does not exist.
+    /// Makes an API call that is safe to repeat. None if the resource that it names does not exist.
     pub(super) async fn read(
         &self,
         client: &Client,

@@ -1,4 +1,5 @@
-//! The job of a root stack. It keeps no state but in the catalog, so any gateway can go on from any point.
+//! The background job that runs a root stack's operation. All its state is in the catalog, so any gateway can resume it from any
+//! point.
 
 mod cleanup;
 mod converge;

@@ -339,7 +339,7 @@ impl Job<'_> {
                 input["Parameters"][0]["ApplyMethod"] = json!("pending-reboot");
                 Ok(client.call(api, operation, &input).await?)
             }
-            // moto insists on a version, which SAM's policies lack.
+            // Add a policy `Version` and retry: moto requires one, and SAM's generated policies lack it.
             Err(error) if says(&error, &["must be version 2012-10-17"]) => {
                 let mut document: Value =
                     text(&input, "PolicyDocument").parse().map_err(|_| error)?;

@@ -86,7 +86,7 @@ impl Job<'_> {
             .then(|| format!("Skipped, wholly or in part: {:.2000}", ids.join(", "))))
     }
 
-    /// Makes the present state the one that a rollback returns to.
+    /// Makes the stack's current template and resources the state that a rollback returns to.
     fn stabilize(&mut self) -> Result<Txn, CatalogError> {
         let view = self.region.view();
         let stack = &mut self.stored.record;

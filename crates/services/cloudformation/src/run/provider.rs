@@ -27,7 +27,7 @@ pub(super) enum Provider {
     Own(&'static ResourceType),
     Nested,
     SecretAttachment,
-    /// The resource is only an entry in its stack, as at AWS.
+    /// The resource exists only as an entry in its stack, and nothing is created for it, as at AWS.
     Inert,
     Other,
 }
@@ -110,7 +110,8 @@ impl Job<'_> {
         }
     }
 
-    /// Whether a resource may be skipped: other services' types, and ours that serve a skipped resource or need Lambda.
+    /// Whether `skip_other_types` lets the stack skip this resource. That covers other services' types, and Quorate's own that hold
+    /// no data and need Lambda or a skipped resource.
     pub(super) fn may_skip(&self, provider: Provider, resource: &Resource) -> bool {
         self.region.skips_other_types
             && match provider {
@@ -124,7 +125,8 @@ impl Job<'_> {
             }
     }
 
-    /// Removes the remains of a failed creation. Its attributes become placeholders in the forms that our APIs accept.
+    /// Marks a resource as skipped, and removes the remains of its failed creation. Its attributes become placeholders in the forms
+    /// that Quorate's APIs accept.
     pub(super) async fn skip(
         &self,
         provider: Provider,

@@ -15,7 +15,7 @@ use crate::alarms::rule::Rule;
 use crate::region::WatchRegion;
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
-/// A state that a user has set lasts at least so long, so that experiments and scaling policies see it.
+/// The minimum time that an alarm keeps a state set by a user, so that FIS experiments and scaling policies see it.
 const SET_FOR_MS: u64 = 10_000;
 
 /// Evaluates the region's alarms until the future is dropped.
@@ -121,14 +121,14 @@ async fn has_too_few_samples(
     Ok(count > 0.0 && count < min)
 }
 
-/// The state to write, with its reason; none if the record stays. `periods` are newest first.
+/// The alarm's new state, with its reason; none if its record stays unchanged. `periods` are newest first.
 fn decide_state(
     alarm: &Alarm,
     rule: &Rule,
     periods: &[Option<f64>],
     now: UnixMillis,
 ) -> Option<(AlarmState, String)> {
-    // Only real data overrides a state that a user has set: tests use alarms without data to stop experiments.
+    // Only real data overrides an alarm state that a user has set: tests use alarms without data to stop FIS experiments.
     let is_set = !alarm.is_measured && alarm.state != AlarmState::InsufficientData;
     let stays = is_set
         && (periods.iter().all(Option::is_none) || now.millis_since(alarm.state_at) < SET_FOR_MS);

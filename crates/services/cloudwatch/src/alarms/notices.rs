@@ -200,7 +200,7 @@ pub(crate) async fn deliver(region: Arc<WatchRegion>) {
 }
 
 async fn deliver_due(region: &WatchRegion) -> Result<(), CatalogError> {
-    // Deliver only the oldest notice of each alarm and action, so that an OK never overtakes its ALARM.
+    // Deliver only the oldest pending notification of each alarm and action ARN, so that an OK never overtakes its ALARM.
     let mut oldest = BTreeMap::new();
     for stored in region.catalog.view().list::<Notice>()? {
         oldest

@@ -52,7 +52,7 @@ impl Record for AlarmHistory {
 }
 
 impl AlarmHistory {
-    /// A transaction that adds one item.
+    /// A transaction that adds one item to an alarm's history.
     pub(crate) fn add(
         view: &View,
         name: &str,

@@ -10,7 +10,7 @@ use crate::query::{MetricStat, Plan, Query};
 
 /// AWS's limit on the time span that an alarm evaluates.
 const LOOK_BACK_S_MAX: u64 = 7 * 86_400;
-/// AWS's "evaluation range": so many older periods stand in for missing ones.
+/// AWS's alarm "evaluation range": this many older periods substitute for missing datapoints.
 const SPARE_PERIODS: u64 = 2;
 
 #[derive(Debug, Clone, Copy, Deserialize)]
@@ -85,7 +85,7 @@ impl Rule {
         Ok((rule, plan))
     }
 
-    /// The number of periods that [`Rule::decide`] wants.
+    /// The number of periods of data that [`Rule::decide`] needs to evaluate the alarm.
     pub(super) fn periods(&self) -> u64 {
         u64::from(self.evaluation_periods) + SPARE_PERIODS
     }
@@ -103,7 +103,7 @@ impl Rule {
         }
     }
 
-    /// The state that these periods call for, newest first; none if it stays.
+    /// The alarm state that these datapoints call for, with its reason; none if the state stays. `periods` are newest first.
     pub(super) fn decide(&self, periods: &[Option<f64>]) -> Option<(AlarmState, String)> {
         let wanted = usize::from(self.evaluation_periods);
         let needed = usize::from(self.needed());

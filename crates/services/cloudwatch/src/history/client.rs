@@ -21,9 +21,9 @@ use crate::refusal::invalid_combination;
 
 /// The metric history of one region.
 pub struct MetricHistory {
-    /// Its samples are sent by [`MetricHistory::send_samples`].
+    /// The recorder of the services' own samples, which [`MetricHistory::send_samples`] sends to the voters.
     pub recorder: Recorder,
-    /// Users' custom samples. The lock ensures that each reply from the voters belongs to one caller.
+    /// The recorder of users' custom metrics. The lock ensures that each reply from the voters belongs to one caller.
     users: Mutex<Recorder>,
     voters: Vec<NodeInfo>,
     caller: Arc<Caller>,
@@ -81,7 +81,7 @@ impl MetricHistory {
         samples: Vec<(Metric, &'static str, u64, Summary)>,
     ) -> Result<(), Refusal> {
         let mut held = self.users.lock().await;
-        // After a failure the client sends its samples again, so this recorder must not.
+        // Take the samples out of the shared recorder: after a failure the client resends them, so the recorder must not.
         let recorder = std::mem::take(&mut *held);
         for (metric, unit, at_s, summary) in samples {
             recorder.add(metric, unit, at_s, &summary);

@@ -17,10 +17,10 @@ use quorate_metrics::{Batch, Metric};
 const MAGIC: &[u8; 8] = b"QMETRIC1";
 const HEADER_BYTES: usize = 9;
 const BUCKETS: u32 = 32;
-/// The kind of the frame that repeats the newest points of each series.
+/// The frame type, in an hourly metrics file, of the frame that repeats each series' newest points.
 pub(super) const NEWEST: u8 = 254;
 const APPENDED: u8 = 255;
-/// The most appended frames before compaction. Every query unpacks the appended frames.
+/// The most frames appended to an hourly metrics file before it is compacted. Every query unpacks all appended frames.
 const APPENDED_MAX: usize = 64;
 
 pub(super) struct HourFile {
@@ -30,7 +30,7 @@ pub(super) struct HourFile {
 }
 
 struct Frame {
-    /// Where its payload starts.
+    /// The file offset at which the frame's payload starts.
     offset: u64,
     length: u32,
     checksum: u32,
@@ -140,7 +140,8 @@ impl HourFile {
         self.file.sync_data()
     }
 
-    /// Merges the appended frames and those of the wanted kinds. Also says whether one was damaged, and left out.
+    /// Reads and merges this metrics file's appended frames, and its compacted frames that `is_wanted` selects. Also returns
+    /// whether a damaged frame was skipped.
     pub(super) fn read(&self, is_wanted: impl Fn(u8) -> bool) -> io::Result<(Batch, bool)> {
         let mut all = Batch::default();
         let mut is_damaged = false;

@@ -30,7 +30,7 @@ const COMPARE_EVERY_MINUTES: u64 = 10;
 pub struct MetricReplica(Arc<Store>);
 
 impl MetricReplica {
-    /// Keeps its files in `folder`, and answers through `router`.
+    /// Creates a voter's replica of the metric history in `folder`, and registers its RPC handlers.
     pub fn new(folder: PathBuf, router: &mut Router) -> MetricReplica {
         let replica = MetricReplica(Arc::new(Store::new(folder)));
         replica.answer(router, WRITE, Store::write);

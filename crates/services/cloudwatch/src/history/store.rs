@@ -182,7 +182,8 @@ impl Store {
         })
     }
 
-    /// Compacts past hours, and removes those that are too old or too many. Returns the first hour that is worth keeping.
+    /// Compacts the metrics files of past hours, and removes those beyond the retention or the size limit. Returns the first hour
+    /// that is worth keeping.
     pub(super) fn tidy(&self, now_s: u64) -> io::Result<u64> {
         self.with_newest(|newest| {
             let mut first = now_s.saturating_sub(KEPT_S) / HOUR_S;

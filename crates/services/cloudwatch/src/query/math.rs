@@ -1,6 +1,6 @@
 //! The operators and functions of metric math. Pure.
 //!
-//! As at AWS, a missing point counts as 0 beside one that is there, and a division by zero drops the point.
+//! As at AWS, a missing point counts as 0 if the other operand has one, and a division by zero drops the point.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -18,9 +18,9 @@ use crate::refusal::invalid_combination;
 /// AWS's limits on the number of queries and of search results.
 const QUERIES_MAX: usize = 500;
 const FOUND_MAX: usize = 500;
-/// Points that all steps of one call may make: a hundred times AWS's largest answer.
+/// The most data points that evaluating one call's queries may compute: a hundred times AWS's largest response.
 const WORK_MAX: u64 = 10_000_000;
-/// Seconds of history that one read covers, over all its metrics.
+/// The most seconds of metric history that one read fetches, summed over all its metrics.
 const READ_S_MAX: u64 = 400_000;
 
 pub(crate) struct Plan {
@@ -29,7 +29,7 @@ pub(crate) struct Plan {
     sources: BTreeMap<String, Source>,
     /// The expressions, in dependency order.
     expressions: Vec<(String, Expression)>,
-    /// The shortest of its periods.
+    /// The shortest period among the plan's queries.
     pub(crate) period_s: u64,
 }
 

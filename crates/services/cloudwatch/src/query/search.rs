@@ -9,9 +9,9 @@ const SIGNS: &str = "{}(),=";
 
 #[derive(Debug, Clone)]
 pub(super) enum Search {
-    /// A namespace, and the names of all dimensions.
+    /// A `SEARCH` schema: a namespace, and the names of all of a metric's dimensions.
     Schema(String, BTreeSet<String>),
-    /// A text in one property, or in any. In quotes it must be the whole value.
+    /// A search term, matched against one named property of a metric, or against any. A quoted term must equal the whole value.
     Term(Option<String>, String),
     Not(Box<Search>),
     All(Vec<Search>),

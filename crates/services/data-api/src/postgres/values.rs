@@ -252,7 +252,7 @@ fn numeric(mut raw: &[u8]) -> Coded<String> {
 mod tests {
     use super::*;
 
-    /// The bytes are those of PostgreSQL's send functions, such as `numeric_send`.
+    /// The test's input bytes are the output of PostgreSQL's send functions, such as `numeric_send`.
     #[test]
     fn binary_values_become_the_text_that_postgresql_prints() {
         #[rustfmt::skip]

@@ -8,7 +8,7 @@ use crate::placeholders::Statement;
 use crate::records::Records;
 use crate::request::Parameter;
 
-/// The statements and steps that a session got.
+/// The statements and control commands that a mock session received.
 pub(crate) type Transcript = Arc<Mutex<Vec<String>>>;
 
 /// A mock session, on which the statements `fail`, `deadlock` and `hang` cause those errors.

@@ -13,7 +13,8 @@ use super::settings::{apply, sending_action, shown};
 use crate::model::{Checkpoint, Mapping};
 
 const MAPPINGS_MAX: usize = 1_000;
-/// The UUID prefix that distinguishes our mappings from the forwarded endpoint's, also on a gateway whose catalog view is behind.
+/// The UUID prefix that distinguishes Quorate's event source mappings from those of the external Lambda endpoint, even on a gateway
+/// whose catalog view is stale.
 const UUID_PREFIX: &str = "0ddb0ddb";
 
 pub(super) struct Request<'a> {
@@ -64,7 +65,7 @@ impl Request<'_> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
-    /// The mapping as the request would leave it.
+    /// The event source mapping with the request's settings applied.
     fn changed(&self, before: Option<Mapping>) -> Result<Mapping, Refusal> {
         let mut mapping = before.unwrap_or_else(|| Mapping {
             stream_arn: self.input.event_source_arn.cloned().unwrap_or_default(),
@@ -80,8 +81,8 @@ impl Request<'_> {
         Ok(mapping)
     }
 
-    /// The permissions that the request needs. AWS reads the stream with the function's role, which only the forwarded endpoint
-    /// knows. So the caller must have the permissions for the whole flow.
+    /// The permissions that the request needs. AWS reads the stream with the function's role, which only the external Lambda
+    /// endpoint knows. So the caller must itself have the permissions for the whole delivery.
     pub(super) async fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
         let before = self
             .catalog
@@ -161,7 +162,8 @@ impl Request<'_> {
             .await
         {
             Err(error) if error.code == "ResourceNotFoundException" => Err(refusal(error)),
-            // `sam local start-lambda` has only Invoke, and may start later. `LastProcessingResult` shows any other problem.
+            // Ignore other errors from checking the function: `sam local start-lambda` supports only Invoke, and may start later.
+            // `LastProcessingResult` shows any real problem.
             _ => Ok(()),
         }
     }
@@ -217,7 +219,8 @@ impl Request<'_> {
             input.event_source_arn.admits(&it.stream_arn)
                 && self.function_arn().is_none_or(|arn| arn == it.function_arn)
         })?;
-        // A list that is merged with the forwarded endpoint's uses that endpoint's marker, so ours must fit in one page.
+        // A list of mappings that is merged with the external Lambda endpoint's uses that endpoint's page marker, so Quorate's own
+        // mappings must fit in one page.
         let size = input
             .max_items
             .within(1..=10_000)?

@@ -1,4 +1,4 @@
-//! Lambda's paths. All but our own mappings belongs to the forwarded endpoint.
+//! Routes Lambda's API paths. Everything except Quorate's own event source mappings is forwarded to the external Lambda endpoint.
 
 use std::sync::Arc;
 

@@ -48,7 +48,7 @@ pub(super) async fn needs(request: &Request<'_>) -> Result<Vec<Need>, Refusal> {
             return Ok(vec![Need::new(action, "*")]);
         }
     };
-    // Try both tables: the ids of templates and of experiments have different prefixes, so they cannot collide.
+    // Look the id up among both templates and experiments: their ids have different prefixes, so they cannot collide.
     let catalog = &request.region.catalog;
     let (plan, tags) = catalog
         .read::<Template>(id)
@@ -127,8 +127,8 @@ async fn faults(request: &Request<'_>, plan: &Plan) -> Result<Vec<Need>, Refusal
     Ok(needs)
 }
 
-/// The permissions needed on the resources that an FIS template's target selects. An experiment resolves its targets as it starts,
-/// so it can hit those that match at present.
+/// The permissions needed on the resources that an FIS template's target selects. An experiment resolves its targets when it
+/// starts, so it may affect any resource that matches now.
 async fn on_target(
     request: &Request<'_>,
     target: &Target,

@@ -44,7 +44,7 @@ impl Request<'_> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
-    /// Builds the experiment's definition (plan). Each given request parameter replaces that of the previous plan.
+    /// Builds an FIS experiment template's definition. Each request parameter that is given replaces its value in `before`.
     pub(super) fn plan(&self, before: Option<&Plan>) -> Result<Plan, Refusal> {
         let input = self.input;
         let given = object([
@@ -76,7 +76,7 @@ impl Request<'_> {
         Ok((format!("{prefix}{id}"), digest(&body.to_string())))
     }
 
-    /// A record, or a refusal that says how to list those that exist.
+    /// Reads an FIS template or experiment. If it is missing, the error says how to list those that exist.
     pub(super) async fn find<R: Record>(&self, what: &str, id: &str) -> Result<Stored<R>, Refusal> {
         self.region.catalog.read(id).await?.ok_or_else(|| {
             Refusal::NotFound(format!(

@@ -23,7 +23,7 @@ pub struct FisService {
 }
 
 impl FisService {
-    /// Creates the service, and starts a task for each region, which ends the experiments that a gateway left behind.
+    /// Creates the service, and starts a task for each region that ends the experiments whose gateway has died.
     #[must_use]
     pub fn start(regions: Vec<Arc<FisRegion>>) -> FisService {
         for region in &regions {

@@ -22,7 +22,7 @@ const POLL_OFTEN: Duration = Duration::from_millis(100);
 const POLL_SELDOM: Duration = Duration::from_millis(500);
 /// How long after a fault's start a failover is likely, so that the resource is polled often.
 const EVENTFUL: Duration = Duration::from_secs(15);
-/// Longest wait for a resource to recover; shorter once somebody waits for the experiment to stop.
+/// The longest wait for a resource to recover from an injected fault. A shorter limit applies once the experiment is being stopped.
 const RECOVERY_MAX: Duration = Duration::from_secs(600);
 const RECOVERY_WHEN_HALTED_MAX: Duration = Duration::from_secs(60);
 
@@ -56,7 +56,7 @@ impl Outcome {
 type Hit = Result<Finding, Trouble>;
 
 impl Performance<'_> {
-    /// Performs the action and records its end. After an error, a fault may still be in force.
+    /// Performs the FIS experiment's action and records its end. After an error, an injected fault may still be in force.
     pub(super) async fn run(self) -> Result<Progress, Trouble> {
         let resources = self.experiment.resources_of(self.name);
         let has_resources = self.action().targets.is_empty() || !resources.is_empty();
@@ -207,7 +207,7 @@ impl Performance<'_> {
 
     /// Polls the resource once. False when the resource is gone.
     async fn poll(&self, resource: &Resolved, watch: &mut Watch, began: Instant) -> bool {
-        // Polling a table queries every node of each of its regions.
+        // Polling a global table is expensive: it queries every node of each of its regions.
         let is_cheap = resource.kind != Kind::GlobalTable;
         let is_often = is_cheap && (watch.lacks_writer() || began.elapsed() < EVENTFUL);
         tokio::time::sleep(if is_often { POLL_OFTEN } else { POLL_SELDOM }).await;

@@ -1,7 +1,7 @@
-//! The life of one experiment, on the gateway that was asked to start it.
+//! Runs one FIS experiment, on the gateway that was asked to start it.
 //!
-//! Invariants: targets are in the record before any fault begins. The heartbeat record (pulse) is removed only after all faults
-//! were undone. A record that has ended does not change.
+//! Invariants: the resolved targets are in the record before any fault begins. The heartbeat record (pulse) is removed only after
+//! all faults were undone. A record that has ended does not change.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -148,7 +148,7 @@ impl Runner<'_> {
         })
     }
 
-    /// Sends this gateway's heartbeats. Returns when another gateway has ended the experiment.
+    /// Writes this gateway's heartbeats for the FIS experiment. Returns when another gateway has ended the experiment.
     async fn beat(&self) -> Trouble {
         let catalog = &self.region.catalog;
         let count = |pulse: &mut Pulse| {
@@ -213,7 +213,7 @@ impl Runner<'_> {
         Ok(())
     }
 
-    /// Undoes every fault that the experiment may hold, and fails it.
+    /// Undoes every fault that the FIS experiment may have injected, and marks the experiment as failed.
     pub(super) async fn abandon(&self, why: &str) -> Result<(), Trouble> {
         if let Some(stored) = self.region.catalog.read::<Experiment>(self.id).await? {
             let experiment = &stored.record;
@@ -230,7 +230,8 @@ impl Runner<'_> {
     }
 }
 
-/// The failure message of an FIS action. The reason is omitted if a resource failed its check, because the verdict lists those.
+/// The failure message of an FIS action. The reason is omitted if a resource did not withstand the fault, because the experiment's
+/// verdict lists those.
 fn failure(name: &str, progress: &Progress) -> String {
     if progress.findings.values().any(|found| !found.has_passed) {
         return format!("The action {name} failed.");

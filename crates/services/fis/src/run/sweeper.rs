@@ -1,4 +1,4 @@
-//! Ends the experiments whose gateway is gone, so that no fault outlasts it for long. Every gateway sweeps.
+//! Ends the FIS experiments whose gateway has died, so that no injected fault outlasts it for long. Every gateway does this.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! From a template's targets to resources, by the APIs that users call.
+//! Resolves an FIS template's targets to resources, through the same APIs that users call.
 
 mod apis;
 mod inventory;

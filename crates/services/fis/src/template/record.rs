@@ -41,10 +41,10 @@ pub(crate) struct Plan {
     pub(crate) actions: BTreeMap<String, Action>,
     #[serde(default)]
     pub(crate) experiment_options: Options,
-    /// Stored and shown, without effect.
+    /// The FIS template's `logConfiguration`. It is stored and returned, but has no effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) log_configuration: Option<Value>,
-    /// Stored and shown, without effect.
+    /// The FIS template's `experimentReportConfiguration`. It is stored and returned, but has no effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) experiment_report_configuration: Option<Value>,
 }
@@ -121,7 +121,7 @@ impl Plan {
         self.experiment_options.empty_target_resolution_mode == "skip"
     }
 
-    /// The ARNs of the alarms that stop it.
+    /// The ARNs of the CloudWatch alarms that stop the experiment.
     pub(crate) fn stop_alarms(&self) -> impl Iterator<Item = &str> {
         let alarms = self.stop_conditions.iter().filter(|c| c.source != "none");
         alarms.filter_map(|condition| condition.value.as_deref())

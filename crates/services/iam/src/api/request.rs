@@ -81,7 +81,7 @@ impl<'a> Request<'a> {
         }
     }
 
-    /// A copy of the entity that is to be changed.
+    /// A copy of the IAM entity that the request is to change.
     pub(super) fn own_entity(&self, account: &Account) -> Result<Entity> {
         match self.entity(account)? {
             entity if entity.account == "aws" => Err(IamError::Denied(

@@ -26,9 +26,9 @@ const NAMESPACE: &str = "https://iam.amazonaws.com/doc/2010-05-08/";
 pub struct IamService {
     /// The entities.
     pub directory: Arc<Directory>,
-    /// Whether this service handles IAM calls even if `forward` has an endpoint for IAM.
+    /// Whether this service handles IAM calls even if the `forward` setting has an external endpoint for IAM.
     pub is_preferred: bool,
-    /// Whether an unknown key is an administrator's.
+    /// Whether this is test mode, in which an unknown access key is an administrator's.
     pub is_for_tests: bool,
 }
 

@@ -15,7 +15,7 @@ use crate::api::request::{Reply, Request};
 use crate::error::{IamError, Result, require};
 use crate::model::{Entity, Kind};
 
-/// The limit on the number of decisions times the bytes that each one evaluates.
+/// The work limit of a policy simulation: the number of decisions times the bytes of policy that each one evaluates.
 const WORK_MAX: usize = 256 << 10;
 
 fn given(member: &str, documents: &[String], kind: PolicyKind) -> Result<Vec<Named>> {

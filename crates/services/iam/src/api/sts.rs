@@ -29,7 +29,7 @@ const HOUR_S: u64 = 3_600;
 pub struct StsService {
     /// The keys and roles.
     pub directory: Arc<Directory>,
-    /// Whether an unknown key is an administrator's.
+    /// Whether this is test mode, in which an unknown access key is an administrator's.
     pub is_for_tests: bool,
 }
 

@@ -133,7 +133,7 @@ impl Directory {
         }
     }
 
-    /// Adds the writes that give a catalog the newest entries, without the oldest deletion tombstones.
+    /// Adds the writes that bring this region's catalog up to the newest IAM entries, without the oldest deletion tombstones.
     fn lacking(&self, catalog: &Catalog, mut txn: Txn) -> Result<Txn, CatalogError> {
         let mut newest = Vec::from_iter(self.state()?.newest.clone());
         newest.sort_by_key(|(_, entry)| std::cmp::Reverse(entry.stamp));

@@ -67,7 +67,7 @@ impl Directory {
 }
 
 /// Whether a trust policy lets a service assume the role. Conditions cannot be evaluated for a service. So a Deny always counts,
-/// and an Allow only if it has none.
+/// and an Allow only if it has no conditions.
 fn trusts(policy: &Value, service: &str) -> bool {
     let statements = at(policy, "Statement");
     let allows = |statement: &&Value| {

@@ -61,7 +61,7 @@ struct Followed {
 #[derive(Default)]
 pub(super) struct State {
     regions: Vec<Followed>,
-    /// The newest entry of each entity.
+    /// The newest version of each IAM entity, across all regions' catalogs.
     pub(super) newest: BTreeMap<String, Entry>,
     pub(super) account: Arc<Account>,
     /// The cache of resolved keys, by session token or else by access key id.
@@ -69,7 +69,8 @@ pub(super) struct State {
 }
 
 impl Directory {
-    /// Creates a directory over these catalogs. Changes go to the first of the catalogs that answers.
+    /// Creates the lookup of access keys and IAM entities over these regions' catalogs. Changes go to the first catalog that
+    /// answers.
     #[must_use]
     pub fn new(catalogs: Vec<Catalog>) -> Directory {
         let regions = catalogs.iter().map(|_| Followed::default()).collect();
@@ -143,7 +144,7 @@ impl Directory {
         Ok(key)
     }
 
-    /// The secret that signs a session's token; none if its issuer is not known.
+    /// The secret that signs an STS session's token; none if the role or key that issued it is unknown.
     pub(crate) fn signing_secret(&self, session: &Session) -> Result<Option<String>> {
         Ok(self.state()?.signing_secret(session).map(str::to_owned))
     }

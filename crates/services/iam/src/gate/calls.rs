@@ -24,7 +24,7 @@ use crate::directory::{AccessKey, Directory};
 /// The size limit of the resources and condition keys of one call. Matching takes the product of this and the policies' size.
 const EVALUATED_BYTES_MAX: usize = 512 << 10;
 const TEXT_BYTES_MAX: usize = 4_096;
-/// The most rounds of resource lookups for one permission: one in a replica's region, then one in its KMS key's region.
+/// The most successive cross-region lookups to resolve one permission: one in a replica's region, then one in its KMS key's region.
 const LOOKUP_ROUNDS_MAX: usize = 2;
 
 /// How IAM policies are enforced: the `policies` setting.
@@ -200,7 +200,8 @@ impl Gate {
         })
     }
 
-    /// Resolves each required permission with its resource's owner, and decides which permissions need an explicit Allow.
+    /// Has the service that owns each resource complete the required permissions that need a lookup. Also decides which permissions
+    /// need an explicit Allow.
     async fn complete(
         &self,
         region: &RegionName,
@@ -343,8 +344,8 @@ impl Case<'_> {
     }
 }
 
-/// Adapts an error to the call's protocol. JSON protocols have a longer code for a denial, and those with a target header have
-/// the status 400.
+/// Adapts an error to the call's protocol. JSON protocols have a longer error code for a denial, and those with `x-amz-target` use
+/// status 400.
 pub(super) fn in_protocol(service: &str, call: &Call, mut error: FrontDoorError) -> FrontDoorError {
     if error.code == "AccessDenied"
         && service != "monitoring"

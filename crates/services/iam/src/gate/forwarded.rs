@@ -1,4 +1,4 @@
-//! Calls that no service of Quorate reads: forwarded ones, and those whose signature does not hold.
+//! Authorization and audit of calls that no Quorate service handles: forwarded calls, and those with an invalid signature.
 
 use std::net::IpAddr;
 
@@ -16,7 +16,8 @@ use quorate_wire::sigv4::Scope;
 
 use crate::gate::calls::{Caller, Case, Gate, in_protocol};
 
-/// The operation of a JSON or Query request. None for REST, and wherever the other endpoint might read another name.
+/// The operation that a JSON or Query request names. None for REST, and wherever the external endpoint might read a different
+/// operation from it.
 fn operation_of(
     method: &Method,
     target: &str,
@@ -59,8 +60,8 @@ fn by_method(method: &Method) -> Operation {
 }
 
 impl Gate {
-    /// Authorizes a call that goes to another endpoint, under the operator's key. Its resources are not known here. Returns its
-    /// audit record, if it is to have one.
+    /// Authorizes a call that is forwarded to an external endpoint under the operator's key. Its resources are unknown here.
+    /// Returns its audit record, if it needs one.
     ///
     /// # Errors
     /// If the policies deny the call.

@@ -15,7 +15,7 @@ const OF_USER: &str = include_str!("../../fixtures/user-session-1");
 const OF_ADMINISTRATOR: &str = include_str!("../../fixtures/administrator-session-1");
 const ALL: &str = r#"{"Statement":{"Effect":"Allow","Action":"*","Resource":"*"}}"#;
 
-/// Reads a record, and checks that it is written back unchanged.
+/// Reads a record in the form that a released version stored, and checks that it is written back unchanged.
 fn released<R: Record>(table: &str, stored: Value) -> R {
     let record = R::deserialize(&stored).unwrap();
     assert_eq!((R::TABLE, R::VERSION, json!(record)), (table, 1, stored));

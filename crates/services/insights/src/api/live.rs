@@ -1,4 +1,4 @@
-//! The console's operations on sessions. AWS has none, so they have a signing name of their own.
+//! The console's operations on a DB instance's sessions. AWS has none, so they have a SigV4 signing name of their own.
 
 use quorate_wire::access::Need;
 use quorate_wire::frame::{Api, Codes, Format, Member, Output, Parsed, Refusal};
@@ -47,8 +47,8 @@ impl Api for SessionsService {
                 .needs_for(call, "DescribeDimensionKeys", id, &DIMENSIONS.each_ref())
                 .await;
         }
-        // Ending a session needs the RDS permission that could end all sessions, because policies often give `pi:*` to mere
-        // readers.
+        // Ending a session needs the RDS permission that could end all of the instance's sessions, because policies often give
+        // `pi:*` to read-only users.
         let instance = self.0.region(call)?.instance(id).await?;
         let arn = format!(
             "arn:aws:rds:{}:{}:db:{}",

@@ -110,7 +110,7 @@ impl Request<'_> {
                 });
                 (id, shown)
             });
-        // Omit our AWS-managed aliases when merging with the forwarded endpoint, which lists its own.
+        // Omit Quorate's AWS-managed aliases when the list is merged with that of the external KMS endpoint, which has its own.
         let managed = MANAGED
             .into_iter()
             .filter(|_| !self.is_joined())

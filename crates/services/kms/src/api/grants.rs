@@ -23,7 +23,7 @@ const OPERATIONS: &[&str] = &[
 ];
 
 impl Request<'_> {
-    /// The request's grant constraints, by kind. Terraform sends the kind that is not meant as an empty map.
+    /// The request's grant constraints, by kind. Terraform sends the unused kind as an empty map.
     pub(super) fn constraints(&self) -> Result<BTreeMap<String, EncryptionContext>, Refusal> {
         let mut asked: BTreeMap<String, EncryptionContext> =
             self.input.constraints.parse()?.unwrap_or_default();

@@ -89,8 +89,8 @@ impl Request<'_> {
         self.with_context(self.need(operation, cipher.key.text())?, cipher)
     }
 
-    /// The permission needed to decrypt, on the key that the ciphertext names. The request's key name is used only if it means
-    /// that key.
+    /// The permission needed to decrypt, on the KMS key that the ciphertext names. The key name in the request is used only if it
+    /// refers to that same key.
     fn opening_need(&self, operation: &str, cipher: Cipher<'_>) -> Result<Need, Refusal> {
         let actual = self.need(operation, self.ciphertexts_key().ok().as_deref())?;
         let named = self.encryption_need(operation, cipher)?;

@@ -53,7 +53,7 @@ impl Request<'_> {
         )
     }
 
-    /// The ARN that a name stands for, without a look-up.
+    /// The ARN for a KMS key id or alias, without checking that it exists.
     pub(super) fn arn_of(&self, name: &str) -> String {
         match name {
             _ if name.starts_with("arn:") => name.to_owned(),

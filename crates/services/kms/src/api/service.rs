@@ -38,7 +38,7 @@ impl KmsService {
         }
     }
 
-    /// As `read`, with a catalog view that is up to date: no gateway uses a key that another one has disabled.
+    /// Reads a parsed call, after bringing the catalog view up to date. So no gateway uses a key that another one has disabled.
     async fn read_fresh<'a>(
         &'a self,
         parsed: &'a Parsed<'a, Self>,
@@ -142,8 +142,8 @@ impl Api for KmsService {
     }
 
     fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
-        // The forwarded endpoint may know a region that we do not. A catalog error is ignored here, as the call itself will hit
-        // it again.
+        // Forward the call if it cannot be read here: the external endpoint may know a region that Quorate does not. A catalog
+        // error is ignored, as the call itself will hit it again.
         self.read(parsed)
             .map_or(Side::There, |request| side(&request).unwrap_or(Side::Here))
     }

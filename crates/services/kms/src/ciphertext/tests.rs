@@ -14,7 +14,7 @@ const ARN: &str = "arn:aws:kms:us-east-1:123456789012:key/00000000-0000-4000-800
 /// A released ciphertext, encrypted with the second of its key's three materials.
 const BLOB: &[u8] = include_bytes!("../../fixtures/ciphertext-1");
 
-/// Reads a record, and checks that it is written back unchanged.
+/// Reads a record in the form that a released version stored, and checks that it is written back unchanged.
 fn released<R: Record>(table: &str, stored: Value) -> R {
     let record = R::deserialize(&stored).unwrap();
     assert_eq!((R::TABLE, R::VERSION, json!(record)), (table, 1, stored));

@@ -59,7 +59,8 @@ impl Request<'_> {
             });
         }
         self.sort(&mut entries)?;
-        // The gateway merges this listing with the forwarded endpoint's first page.
+        // Skip pagination if Secrets Manager is forwarded: the gateway merges this whole listing with the external endpoint's first
+        // page.
         let (page, next) = if self.service.is_forwarded {
             (entries, None)
         } else {

@@ -58,7 +58,7 @@ impl Request<'_> {
         Ok(json!({}))
     }
 
-    /// The secret that is asked for by its name, its ARN, or its ARN without the letters at its end.
+    /// The secret that the request names: by its name, its ARN, or its ARN without the random suffix.
     pub(super) async fn secret(&self) -> Result<Stored<Secret>, Refusal> {
         let asked = self.input.secret_id.text().ok_or_else(|| {
             Refusal::Invalid("You must provide a value for the SecretId parameter.".into())
@@ -211,7 +211,7 @@ impl Request<'_> {
         json!({ "ARN": self.arn(id), "Name": name_of(id), "VersionId": record.current.id })
     }
 
-    /// Gives the secret another password, and its instance or cluster the order to take it.
+    /// Generates a new password for the secret, and requests that its instance or cluster apply it.
     async fn change_password(&self) -> Result<Value, Refusal> {
         retry(|| async {
             let secret = self.secret().await?;

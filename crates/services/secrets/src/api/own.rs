@@ -25,7 +25,7 @@ const VALUE_BYTES_MAX: usize = 65_536;
 /// A secret. Id in the catalog: its name.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct OwnSecret {
-    /// The end of its ARN.
+    /// The random suffix of the secret's ARN.
     suffix: String,
     created_at: UnixMillis,
     changed_at: UnixMillis,
@@ -33,7 +33,7 @@ pub(crate) struct OwnSecret {
     description: Option<String>,
     /// The secret's KMS key, as the user named it.
     key: Option<String>,
-    /// The KMS key that the user's name for it resolved to when it was set.
+    /// The KMS key that the user's alias or id resolved to when it was set.
     #[serde(default)]
     pub(super) bound_key: Option<String>,
     tags: BTreeMap<String, String>,
@@ -171,7 +171,7 @@ impl Request<'_> {
         let all = self.catalog.list::<OwnSecret>().await?;
         if let Some(Stored { record, .. }) = all.iter().find(|stored| stored.id == name) {
             record.require_live()?;
-            // A known token means that an SDK is retrying a call whose response was lost.
+            // A known `ClientRequestToken` means that an SDK is retrying a call whose response was lost.
             if self
                 .input
                 .client_request_token

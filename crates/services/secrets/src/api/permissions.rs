@@ -22,7 +22,8 @@ fn tags(list: Option<&Value>) -> BTreeMap<String, String> {
 }
 
 impl Request<'_> {
-    /// The secret's description. One that does not exist gets question marks for the random end of its ARN.
+    /// The description of the secret that the call is authorized on. A secret that does not exist gets question marks for the
+    /// random suffix of its ARN.
     async fn authorized_entry(&self, operation: Op) -> Result<Value, Refusal> {
         let absent = |member: &Member<String>| {
             let name = member.text().unwrap_or_default();
@@ -41,7 +42,7 @@ impl Request<'_> {
         }
     }
 
-    /// The permissions that the caller needs on the secret's KMS key, and on the one that it is to get.
+    /// The permissions that the caller needs on the secret's current KMS key, and on the new key that the request names.
     fn key_needs(&self, operation: Op, entry: &Value) -> Result<Vec<Need>, Refusal> {
         const WRITE: &[&str] = &["GenerateDataKey", "Decrypt"];
         let writes = [

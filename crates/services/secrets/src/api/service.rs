@@ -83,7 +83,7 @@ impl SecretsService {
         })
     }
 
-    /// As `read`, with a catalog view that is up to date.
+    /// Reads a parsed call, after bringing the catalog view up to date.
     async fn read_fresh<'a>(
         &'a self,
         parsed: &'a Parsed<'a, Self>,
@@ -111,7 +111,7 @@ impl Api for SecretsService {
     fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
         let input = &parsed.input;
         let name = input.secret_id.text().and_then(|id| id.rsplit(':').next());
-        // Secrets from before the service was forwarded stay readable.
+        // Secrets created here before Secrets Manager was forwarded to another endpoint are still served here.
         let is_own = matches!(
             self.read(parsed).and_then(|request| request.own()),
             Ok(Some(_))

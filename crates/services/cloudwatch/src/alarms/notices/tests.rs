@@ -21,7 +21,7 @@ impl Notifier for Webhook {
     }
 }
 
-/// Reads a record, and checks that it is written back unchanged.
+/// Reads a record in the form that a released version stored, and checks that it is written back unchanged.
 fn released<R: Record>(table: &str, stored: Value) -> R {
     let record = R::deserialize(&stored).unwrap();
     assert_eq!((R::TABLE, R::VERSION, json!(record)), (table, 1, stored));
