@@ -1,7 +1,6 @@
 //! The latest state that the web console shows, in keyed parts that update independently.
 //!
-//! A part of the console's state that waits for a paused node holds no other part up. A slow browser skips states, so nothing
-//! queues for it.
+//! One part that waits for a paused node delays no other part. A slow browser skips intermediate states, so nothing queues for it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -57,7 +57,7 @@ struct Visit {
 
 /// A console's dependencies and settings.
 pub struct ConsoleConfig {
-    /// The installation whose regions the console shows and acts on.
+    /// The console's interface to the regions that it shows and acts on.
     pub site: Arc<dyn Site>,
     /// The AWS services that the page calls.
     pub services: Vec<Arc<dyn Service>>,
@@ -73,11 +73,11 @@ pub struct Console(Arc<Shared>);
 
 struct Shared {
     config: ConsoleConfig,
-    /// The sessions, each with its access key and that key's deactivation count when the ticket was issued.
+    /// The console's sessions, each with its access key and that key's deactivation count when the login ticket was issued.
     sessions: Mutex<Sessions<(KeyName, u64)>>,
     history: Mutex<RecentMetrics>,
     board: Board,
-    /// Notified when a browser starts to watch.
+    /// Notified when a browser opens the console's event stream.
     watched: Notify,
     stop: CancellationToken,
 }
@@ -137,7 +137,8 @@ impl Console {
             .gate
             .directory
             .find(&access_key.0, access_key.1.as_deref());
-        // Default to 0 if the access key is missing. That is harmless, because such a session is rejected on use.
+        // Default the deactivation count to 0 if the access key is missing. That is harmless, because such a session is rejected on
+        // use.
         let deactivations = key.map_or(0, |key| key.deactivations);
         self.sessions()
             .issue((access_key, deactivations), Instant::now())
@@ -244,7 +245,8 @@ impl Console {
             }
             "aws" => self.call_aws(read(body)?, caller, visit).await,
             "act" => {
-                // Run the action in its own task, so that a browser's disconnect cannot interrupt it halfway.
+                // Run the operator's action, such as a fault injection, in its own task, so that a browser's disconnect cannot
+                // interrupt it halfway.
                 let shared = self.0.clone();
                 let action = read::<Action>(body)?;
                 self.permit(visit, "InjectFault", Effect::Change, &format!("{action:?}"))

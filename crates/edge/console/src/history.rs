@@ -28,7 +28,7 @@ const PLOTTED: [&str; 14] = [
     "FreeableMemory",
     "ServerlessDatabaseCapacity",
 ];
-/// The family that holds CloudWatch's metrics. They are plotted under their own names.
+/// The Prometheus metric family that holds CloudWatch's metrics. They are plotted under their own names.
 const CLOUDWATCH: &str = "quorate_cloudwatch_last_average_value";
 
 /// One metric's samples by their labels, oldest first.

@@ -25,10 +25,10 @@ pub(crate) enum Refusal {
     UnknownMetric { name: String, known: String },
     #[error("The console has no such page.")]
     NotFound,
-    /// The policies deny the action, with their message.
+    /// IAM policies deny the request, with this message.
     #[error("{0}")]
     Denied(String),
-    /// The action failed, with the installation's message.
+    /// An operator's action, such as a fault injection, failed with this message.
     #[error("{0}")]
     Failed(String),
 }

@@ -45,7 +45,7 @@ pub(crate) struct Sessions<K> {
 }
 
 impl<K: Clone> Sessions<K> {
-    /// A ticket for the holder of an access key.
+    /// Issues a one-time console login ticket for the holder of an access key.
     pub(crate) fn issue(&mut self, access_key: K, now: Instant) -> String {
         self.tickets.grant(access_key, now + TICKET_LIFE)
     }

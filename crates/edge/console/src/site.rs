@@ -25,7 +25,7 @@ pub trait Site: Send + Sync {
         id: &'a str,
     ) -> Boxed<'a, Result<serde_json::Value, String>>;
 
-    /// The page of `/metrics`. Figures that are costly to get may be missing unless somebody `is_interested`.
+    /// The text of the `/metrics` page. Metrics that are costly to collect may be missing unless `is_interested` is set.
     fn metrics(&self, is_interested: bool) -> String;
 }
 
@@ -56,7 +56,7 @@ pub enum Action {
         /// The latency added to each request and each response.
         delay_ms: u64,
     },
-    /// A drill of `quorate drill`.
+    /// Runs a fault drill, as `quorate drill` does.
     Drill {
         /// The drill's name, as on the command line: `multi-az`.
         kind: String,
@@ -71,7 +71,7 @@ pub enum Action {
 pub enum Verb {
     /// SIGKILL.
     Kill,
-    /// Start what is down.
+    /// Start the nodes that are down.
     Start,
     /// SIGSTOP.
     Pause,

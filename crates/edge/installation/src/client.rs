@@ -169,7 +169,7 @@ impl ApiClient {
         })
     }
 
-    /// The variables that point SDKs to the same API.
+    /// The environment variables that point AWS SDKs to the same API as this client.
     pub fn variables(&self) -> [(&'static str, String); 5] {
         [
             ("AWS_ENDPOINT_URL", format!("http://{}", self.api)),

@@ -51,7 +51,7 @@ pub struct Config {
     pub tls_required: bool,
     /// Addresses and networks whose browsers the console serves, besides this host's.
     pub console_networks: Vec<AddressRange>,
-    /// The address that endpoints share while they ask for different ports.
+    /// The IP address that endpoints share, as long as they use different ports.
     pub endpoint_address: IpAddr,
     /// Further addresses of this host, for endpoints whose port is already taken at `endpoint_address`. Without any, such
     /// endpoints get another port. The default is `OWN_ADDRESSES`, unless `endpoint_address` or `endpoint_ports` is set.
@@ -59,12 +59,12 @@ pub struct Config {
     pub(crate) endpoint_addresses: Option<Vec<AddressRange>>,
     /// First and last port given to an endpoint when no address has the one asked for.
     pub endpoint_ports: (u16, u16),
-    /// Further names under which clients reach endpoints; they stand in the certificates.
+    /// Additional host names under which clients reach endpoints. They are included in the TLS certificates.
     pub endpoint_names: Vec<String>,
     /// The host that the API reports for endpoints: a name or an address that leads to every gateway.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub endpoint_host: Option<String>,
-    /// Whether the nearest version of an engine stands in for one that no host has.
+    /// Whether the nearest installed engine version substitutes for a requested one that no host has.
     pub nearest_versions: bool,
     /// Whether policies are enforced, only logged, or off. They are enforced by default, except in test mode.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -78,7 +78,7 @@ pub struct Config {
     /// A Python that has AWS's `aws-sam-translator`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sam_python: Option<PathBuf>,
-    /// Whether each access key has tables of its own. Only test mode's command line can ask for that.
+    /// Whether each access key has its own DynamoDB tables. Only test mode's command line can set this.
     #[serde(skip)]
     pub tables_per_key: bool,
     /// Whether changes of items and the Data API's calls leave audit records.
@@ -105,13 +105,13 @@ pub struct Config {
     pub(crate) lease_ms: u64,
     /// Extra time that the catalog's leader waits after a lease expires, to allow for clock drift.
     pub(crate) margin_ms: u64,
-    /// How long a standby may not answer before the primary goes on alone.
+    /// How long a standby may be unresponsive before the primary stops waiting for it.
     pub(crate) standby_loss_ms: u64,
     /// How long a standby's zone may be down before the standby is rebuilt in another zone.
     pub standby_replace_after_ms: u64,
     /// The hour at which the default backup window begins. The default maintenance window begins an hour later on Sunday.
     pub window_hour_utc: WindowHour,
-    /// Whether connections reach databases on the gateway's own host without a relay, where the kernel can hand them over.
+    /// Whether connections reach databases on the gateway's own host without the relay, if the kernel's BPF steering is available.
     pub direct_connections: bool,
     /// The address of the DNS server for endpoint names, on UDP and TCP.
     pub dns: SocketAddr,
@@ -139,7 +139,8 @@ pub struct Config {
     pub dynamodb_backup_every_ms: u64,
     /// The time between two checks of a node's copies against their checksums; 0: never.
     pub scrub_every_ms: u64,
-    /// Where this host's root key comes from. Without one, a node's data key lies readable in its folder.
+    /// The source of this host's root key, which encrypts its nodes' data keys. Without one, a node's data key is stored
+    /// unencrypted in its folder.
     pub root_key: Option<KeySource>,
     /// The previous root key, needed for one start to rotate to `root_key`.
     pub former_root_key: Option<KeySource>,
@@ -163,11 +164,13 @@ pub struct Config {
     /// The page cache size of an Aurora instance's mount, besides the kernel's cache. A writer caches recently used pages, and a
     /// reader prefetched ones.
     pub aurora_cache_bytes: usize,
-    /// The size of an Aurora reader's locally written pages (its overlay) at which it moves to a newer view of the volume.
+    /// The size of an Aurora reader's locally written pages (its overlay) at which it moves to a newer snapshot (view) of the
+    /// volume.
     pub aurora_overlay_bytes: u64,
     /// How long idle sessions may stay on the replaced engine of an Aurora MySQL reader.
     pub aurora_drain_ms: u64,
-    /// Bytes of pages that one trial restore of an Aurora cluster compares. Trials go through a larger volume in turns.
+    /// The bytes of pages that one trial restore of an Aurora cluster compares. Successive trials cover a larger volume piece by
+    /// piece.
     pub aurora_trial_bytes: u64,
     /// Where snapshots and backups are kept: `folder = "/srv/quorate"`, or a table `[archive.s3]`. Without one it is the
     /// folder `archive` in the data folder of `quorate up`; nodes that run without `quorate up` have none, and snapshots
@@ -176,10 +179,11 @@ pub struct Config {
     pub archive: Option<ArchiveConfig>,
     /// The seconds that count as a minute for metrics, auto scaling and the pauses of Aurora Serverless. Tests shorten it.
     pub scaling_minute_s: u64,
-    /// The URLs that alarms call, by the names of the SNS topics in their actions; `default` stands for all the rest.
+    /// The webhook URLs that CloudWatch alarms call, by the SNS topic names in their actions; `default` stands for all other
+    /// topics.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub alarm_webhooks: BTreeMap<String, String>,
-    /// The endpoints of other services, by their signing names; `default` stands for all the rest.
+    /// The external endpoints to which other AWS services are forwarded, by SigV4 signing name; `default` stands for all the rest.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub forward: BTreeMap<String, Forward>,
     /// Whether this is test mode. Only the command line can ask for that.
@@ -197,9 +201,9 @@ pub struct Config {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum DynamoDbReads {
-    /// Any replica, but the leader for what was just written through the same gateway.
+    /// Any replica serves eventual reads, but the leader serves items that were just written through the same gateway.
     Near,
-    /// The leader, as long as it answers.
+    /// The partition's leader serves eventual reads, as long as it answers.
     Leader,
 }
 

@@ -30,7 +30,7 @@ pub enum ZoneAction {
     Resume(ZoneName),
     /// Kill, start, pause or resume a single node.
     Node(NodeId, Verb),
-    /// Like `List`, but without searching for engine processes, so it is cheap to poll.
+    /// Lists the state of all nodes without searching for their engine processes, so it is cheap to poll.
     States,
 }
 

@@ -1,5 +1,5 @@
-//! The setup of a host that runs a node and a gateway. New, added, replaced and restored hosts all get it by an invitation (join
-//! credentials and configuration).
+//! The setup of a host that runs a node and a gateway. New, added, replaced and restored hosts are all set up from an invitation:
+//! join credentials and configuration.
 
 use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ use crate::layout::Layout;
 use crate::region_setup::make_open_folder;
 
 const NODE_PORT: u16 = 7401;
-/// The size of the largest host invitation that is read.
+/// The size limit of a host's invitation, which holds its join credentials and configuration.
 pub const INVITATION_BYTES_MAX: usize = 1 << 20;
 
 /// A host's configuration file.
@@ -48,7 +48,7 @@ pub fn load_config(layout: &Layout, named: Option<&Path>) -> anyhow::Result<Conf
     Config::load(named.or(host_config(layout).as_deref()))
 }
 
-/// A region over these hosts, which become zones a, b and c in turn. The first must be this one.
+/// The node map of a region on these hosts, which become zones a, b and c in turn. The first must be this host.
 pub fn map_hosts(region: &RegionName, hosts: &[IpAddr]) -> anyhow::Result<RegionMap> {
     ensure!(
         hosts
@@ -91,9 +91,9 @@ pub struct Inviter<'a> {
     pub ca: &'a CertificateAuthority,
     /// Its nodes.
     pub map: &'a RegionMap,
-    /// The region's directory, with the current generation of each node's join token.
+    /// The region's record of node addresses and revocations, with the current generation of each node's join token.
     pub directory: &'a Directory,
-    /// The configuration that all hosts share, or that of any one of them.
+    /// The path of the configuration file that all hosts share, or of any one host's.
     pub config: Option<&'a Path>,
 }
 
@@ -187,8 +187,8 @@ impl Invitation {
         parse().context("this is not a complete invitation: paste the whole line that `quorate host --new` has printed")
     }
 
-    /// Replaces this host's certificates with those of the invitation, if they are newer ones for the same node. False if they are
-    /// not.
+    /// Replaces this host's certificates with those in these join credentials, if they are newer ones for the same node. Returns
+    /// false if they are not.
     pub fn renew(&self, layout: &Layout) -> anyhow::Result<bool> {
         let PeerRole::Node(id) = &self.node.role else {
             return Ok(false);
@@ -206,7 +206,7 @@ impl Invitation {
         Ok(is_newer)
     }
 
-    /// Sets this host up with the invitation's identities and configuration.
+    /// Sets this host up with the certificates and configuration in these join credentials.
     pub fn accept(&self, layout: &Layout) -> anyhow::Result<()> {
         let PeerRole::Node(id) = &self.node.role else {
             bail!("the invitation names no node")

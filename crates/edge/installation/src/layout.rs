@@ -154,7 +154,7 @@ impl Layout {
         self.root.join("archive.key")
     }
 
-    /// The engines that were added on this host.
+    /// The folder of the engine versions that `quorate engine add` has installed on this host.
     pub fn engines(&self) -> PathBuf {
         self.root.join("engines")
     }
@@ -242,7 +242,7 @@ impl Layout {
         regions
     }
 
-    /// The region that was named, or else the one that `up` was given first.
+    /// The region that was named, or else the first region that `quorate up` was started with.
     pub fn pick_region(&self, named: Option<RegionName>) -> anyhow::Result<RegionName> {
         if let Some(region) = named {
             return Ok(region);
@@ -282,7 +282,7 @@ impl Layout {
         Ok(write_secret(&self.root.join("credentials"), &text)?)
     }
 
-    /// The last `up` or gateway that ran here; it may have ended.
+    /// The record of the last `quorate up` or gateway process in this data folder. The process may have exited.
     pub fn running(&self) -> Option<Running> {
         let text = std::fs::read_to_string(self.root.join("up.json")).ok()?;
         serde_json::from_str(&text).ok()

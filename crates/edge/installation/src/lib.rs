@@ -1,6 +1,7 @@
 //! One host's installation: its configuration, its data folder, its processes, and the clients for its regions.
 //!
-//! Owns where things are and how they are reached. Must not know the command line, or what is asked of a region.
+//! Owns the locations of files and processes, and how they are reached. Must not know the command line, or the requests made to a
+//! region.
 
 pub mod access_keys;
 pub mod address_range;

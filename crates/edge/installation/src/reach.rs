@@ -33,7 +33,7 @@ impl GatewayRegion {
         GatewayRegion::follow_as(Identity::load(&path)?, folder)
     }
 
-    /// As `follow`, with this identity and the directory of nodes that is cached in `folder`.
+    /// Starts watching a region's catalog with this identity, using the node addresses that are cached in `folder`.
     pub fn follow_as(identity: Identity, folder: &Path) -> anyhow::Result<GatewayRegion> {
         let caller = Arc::new(Caller::new(&identity)?);
         keep_directory(&caller, folder)?;

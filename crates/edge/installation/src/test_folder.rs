@@ -18,8 +18,8 @@ const MARK: &str = "for-tests";
 /// Maximum concurrent temporary regions for one user.
 const TEMPORARY_MAX: u32 = 256;
 
-/// The possible temporary data folders. Their names are known beforehand, so that commands find them, and the next start clears
-/// one that was killed.
+/// The possible temporary data folders of test mode. Their names are fixed, so that commands find them, and the next start clears
+/// one whose process was killed.
 fn temporary_folders() -> impl Iterator<Item = Layout> {
     let name =
         |number| std::env::temp_dir().join(format!("quorate-{}-tests-{number}", Uid::effective()));
@@ -107,7 +107,8 @@ pub fn claim(layout: &Layout, is_for_tests: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Removes all resources of nodes that have ended. Identities, added engines and the users' own buckets stay.
+/// Removes all resources from a test mode data folder, once its nodes have stopped. Identities, added engines and the users' own
+/// buckets stay.
 pub fn erase_resources(layout: &Layout) -> anyhow::Result<()> {
     ensure!(
         layout.root().join(MARK).exists(),

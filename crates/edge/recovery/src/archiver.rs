@@ -1,11 +1,11 @@
-//! Backs up the catalog to the archive. Every node checks that the archive belongs to this region's history (timeline); only the
-//! leader writes backups.
+//! Backs up the catalog to the archive. Every node checks that the archive belongs to this region's timeline, which each disaster
+//! recovery starts anew. Only the leader writes backups.
 //!
 //! Invariants
-//! - The catalog records a backup's number and random token before the backup is stored. So a newest backup that does not match
-//!   is another region's.
-//! - A node deletes nothing from the archive, and archives no table's log, until it has verified that the newest catalog backup
-//!   is this region's.
+//! - The catalog records a backup's number and random token before the backup is stored. So a newest backup that does not match is
+//!   another region's.
+//! - A node deletes nothing from the archive, and archives no table's log, until it has verified that the newest catalog backup is
+//!   this region's.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -31,8 +31,8 @@ use crate::services::lasting;
 const FLUSH: &str = "recovery.flush";
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 const COPY_EVERY: Duration = Duration::from_secs(2);
-/// The polling interval until this node has confirmed that the archive matches the catalog's history (timeline). Table backups wait
-/// for that.
+/// The polling interval until this node has confirmed that the archive's newest catalog backup is this region's own. Table backups
+/// wait for that.
 const CHECK_EVERY: Duration = Duration::from_millis(500);
 /// How long the catalog's backup must keep failing before it is reported, so that an election causes no warning.
 const FAILING_MAX: Duration = Duration::from_secs(10);
@@ -41,7 +41,7 @@ const COPIES_KEPT: usize = 5;
 
 /// Interval between checks that the archive still has this region's catalog backups, while no new backup is due.
 const RECHECK_EVERY: Duration = Duration::from_secs(15);
-/// Time between two audits of the backups while no node starts and no archive changes.
+/// The interval between checks that the archive still has all backups' objects, while no node restarts and no archive changes.
 const AUDIT_EVERY: Duration = Duration::from_secs(600);
 /// The key under which a node reports, in its session, that its archive lacks the region's catalog backups.
 const LACKS_HISTORY: &str = "archive/lacks-history";
@@ -58,7 +58,7 @@ pub struct CatalogArchiver {
 
 #[derive(Default)]
 struct State {
-    /// The id of the archive history (timeline) whose newest catalog backup this process has verified as this region's own.
+    /// The id of the catalog timeline whose newest backup in the archive this process has verified as this region's own.
     confirmed: Option<u32>,
     /// The catalog as this process last stored it.
     stored: Draft,
@@ -67,8 +67,8 @@ struct State {
     lacks_history: bool,
     /// The number of catalog backups that the last check of the archive found.
     listed: usize,
-    /// Whether catalog backups have vanished since the last audit. `lacks_history` misses an emptied archive if a backup was
-    /// being stored at the time.
+    /// Whether catalog backups have vanished from the archive since its last audit. `lacks_history` misses an emptied archive if a
+    /// backup was being stored at the time.
     has_lost_copies: bool,
 }
 
@@ -84,8 +84,8 @@ struct Writers {
 }
 
 impl CatalogArchiver {
-    /// Creates the archiver. It blocks deletions from `archive` until `run` has confirmed that the archive matches the catalog's
-    /// history (timeline).
+    /// Creates the catalog's archiver. It blocks deletions from `archive` until `run` has confirmed that the archive's newest
+    /// catalog backup is this region's own.
     pub fn new(
         identity: &Identity,
         catalog: Catalog,
@@ -149,7 +149,8 @@ impl CatalogArchiver {
     async fn audit(&self, lease: &Lease) -> anyhow::Result<()> {
         let missing = audit::find_missing(&self.archive, self.catalog.view()).await?;
         if !missing.is_empty() {
-            // If this node's whole archive has just gone, check again against the other nodes' reports first.
+            // This node's whole archive may just have vanished. Force another check, against the other nodes' reports, before
+            // anything else.
             self.state.lock().await.checked_at = None;
             self.step().await?;
             audit::set_aside(&self.catalog, &missing).await?;
@@ -249,8 +250,8 @@ impl CatalogArchiver {
         if !is_due && is_recent && state.confirmed == Some(seen.id) {
             return Ok(());
         }
-        // List the archive before reading the catalog, so that the history record knows every listed backup that this region
-        // wrote.
+        // List the archive before reading the catalog, so that the catalog's record of its backups covers every listed one that
+        // this region wrote.
         let copies = self
             .archive
             .list(Some(&folder_of(&self.region, &seen)?))
@@ -290,7 +291,8 @@ impl CatalogArchiver {
                 .fork(history, "the archive has a later state of this region")
                 .await;
         }
-        // Confirm ownership before storing the backup, so that expired backups can be deleted even from a full archive.
+        // Confirm that the archive is this region's before storing the catalog backup, so that expired backups can be deleted even
+        // from a full archive.
         state.confirmed = Some(history.id);
         if !is_due {
             return Ok(());
@@ -336,7 +338,8 @@ impl CatalogArchiver {
         Ok(())
     }
 
-    /// Stores the next catalog backup, or one that was announced but never stored. Returns its content.
+    /// Uploads the next catalog backup, or one whose number the catalog has recorded but that was never uploaded. Returns its
+    /// content.
     async fn store(
         &self,
         stored: Option<Stored<ArchiveHistory>>,

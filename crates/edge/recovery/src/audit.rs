@@ -1,8 +1,8 @@
 //! Compares the catalog's backups with the archive, so that the API offers only what can be restored
 //! (`docs/design/older-copies.md`).
 //!
-//! A backup that lacks objects is set aside, and put back if they return. Only an answer that an object is not there counts: an
-//! archive that is silent or refuses changes nothing.
+//! A backup that lacks objects is hidden, and reinstated if they return. Only a "not found" answer counts: an archive that is
+//! unreachable or refuses access changes nothing.
 
 use std::collections::BTreeSet;
 
@@ -43,8 +43,8 @@ impl Record for MissingBackup {
     const VERSION: u32 = 1;
 }
 
-/// The objects to spot-check: the manifest, and the first and last of each folder. A log has thousands, and the scrub reads the
-/// rest.
+/// The archive objects of a backup to spot-check: the manifest, and the first and last of each folder. A log has thousands, and the
+/// periodic scrub reads the rest.
 fn sample(objects: &Objects) -> BTreeSet<&String> {
     fn folder(name: &str) -> Option<&str> {
         name.rsplit_once('/').map(|(folder, _)| folder)

@@ -27,9 +27,9 @@ const COMPRESSION_LEVEL: i32 = 1;
 pub struct CatalogCopy {
     /// The region.
     pub region: RegionName,
-    /// The id of the catalog's history (timeline). Each disaster recovery starts a new one.
+    /// The id of the catalog's timeline. As in PostgreSQL, each disaster recovery starts a new one.
     pub history: String,
-    /// When that history (timeline) began.
+    /// When the catalog's timeline began, at the region's creation or at a disaster recovery.
     pub since: UnixMillis,
     /// When this backup of the catalog was made.
     pub written_at: UnixMillis,
@@ -47,7 +47,7 @@ pub(crate) fn folder_of(
     format!("{ROOT}/{region}/{:08x}", history.id).parse()
 }
 
-/// The archive object name of the latest catalog backup that this record announces. Names sort by backup number.
+/// The archive object name of the newest catalog backup that `history` has recorded. Names sort by backup number.
 pub(crate) fn name_of(
     region: &RegionName,
     history: &ArchiveHistory,
@@ -103,7 +103,8 @@ impl CatalogCopy {
         Ok(Some(postcard::from_bytes(body)?))
     }
 
-    /// The newest intact catalog backup of each history (timeline) in an archive. An archive without any is an error.
+    /// The newest intact catalog backup of each timeline in an archive, where each disaster recovery starts a timeline. An archive
+    /// without any is an error.
     pub async fn newest(archive: &Archive) -> anyhow::Result<Vec<CatalogCopy>> {
         let names = archive.list(Some(&ROOT.parse()?)).await?;
         ensure!(
@@ -123,7 +124,8 @@ impl CatalogCopy {
                     continue 'histories;
                 }
             }
-            // Fail instead of skipping this history (timeline), or an older one would be mistaken for the newest.
+            // Fail instead of skipping a timeline whose catalog backups are unreadable, or an older timeline would be mistaken for
+            // the newest.
             bail!(
                 "`{}` and all copies beside it are damaged. Move their folder away to use another history",
                 history[0]
@@ -136,7 +138,7 @@ impl CatalogCopy {
         unpack(&self.backups)
     }
 
-    /// The backups that the region had.
+    /// Lists the resources' backups that this catalog backup describes.
     pub fn list(&self) -> anyhow::Result<Vec<Listed>> {
         Ok(listed(&self.backups()?)?)
     }
@@ -154,8 +156,8 @@ impl CatalogCopy {
     }
 }
 
-/// Chooses the catalog histories (timelines) to restore: the `named` ones, or else each region's latest. It never picks one of two
-/// that ran concurrently, since one may be a restore rehearsal.
+/// Chooses the catalog timelines to restore: the `named` ones, or else each region's latest. It never picks between two that ran
+/// concurrently, since one may be a restore rehearsal.
 pub(crate) fn choose_histories(
     mut copies: Vec<CatalogCopy>,
     named: &[String],

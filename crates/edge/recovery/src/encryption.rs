@@ -23,7 +23,7 @@ use crate::objects::names;
 use crate::services::{Listed, SERVICES, listed};
 
 const POLL_EVERY: Duration = Duration::from_secs(10);
-/// Retry backoff. It is long because requests to a bucket cost money.
+/// The longest backoff before retrying to encrypt old backups. It is long because requests to a bucket cost money.
 const RETRY_AFTER: Duration = Duration::from_secs(300);
 const SUBJECT: &str = "unsealed backups";
 
@@ -54,7 +54,8 @@ impl RegionKeys {
                 return Ok(None);
             }
         }
-        // A catalog backup has its own encryption, which covers all but the list of backups.
+        // Do not encrypt a catalog backup as an archive object. It has its own encryption, which covers all but the list of
+        // backups.
         Ok(self
             .current()?
             .filter(|_| name.split('/').next() != Some(ROOT)))
@@ -95,8 +96,8 @@ impl Record for EncryptedBackups {
     const VERSION: u32 = 1;
 }
 
-/// Encrypts the backups of encrypted resources that were stored unencrypted, while `voter` leads: those of an older release, and
-/// those that an encrypted copy shares with its source. Works until the future is dropped.
+/// Encrypts the backups of encrypted resources that were stored unencrypted: those of an older release, and those that an encrypted
+/// copy shares with its source. Works while `voter` leads the catalog, until the future is dropped.
 pub async fn encrypt_old_backups(archive: Archive, voter: Arc<Replica>, lease: Lease) {
     let catalog = voter.catalog();
     let mut settled_at = None;
@@ -152,7 +153,7 @@ async fn pass(archive: &Archive, catalog: &Catalog, lease: &Lease) -> anyhow::Re
             }
         };
     }
-    // Several log chains share one backup id, which counts as encrypted only if all of them are.
+    // Several gapless chains of archived log share one backup id, which counts as encrypted only if all of them are.
     ciphered.0.retain(|id| !open.contains(id));
     if ciphered != before {
         catalog

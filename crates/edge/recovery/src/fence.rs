@@ -1,4 +1,4 @@
-//! Fences lost nodes permanently, and gives their successors an identity.
+//! Permanently fences the nodes lost in a disaster, and issues identities to their replacements.
 
 use std::path::Path;
 
@@ -8,8 +8,8 @@ use quorate_region::{
     CertificateAuthority, Directory, Identity, KnownDirectory, PeerRole, RegionMap,
 };
 
-/// How far a recovery advances versions and token generations, to get past any that the lost catalog reached after its last
-/// surviving copy.
+/// How far a disaster recovery advances the node directory's version and the join tokens' generations. It must pass any value that
+/// the lost catalog reached after its last surviving copy.
 pub(crate) const GAP: u32 = 1_000;
 
 /// Revokes all earlier join tokens of these nodes and of their hosts' gateways.

@@ -12,13 +12,14 @@ use crate::services::SERVICES;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ArchiveHistory {
-    /// The history's id. It names the folder of catalog backups, and marks the archive objects that this history (timeline) writes.
+    /// The id of the catalog's timeline, which each disaster recovery starts anew. It names the folder of catalog backups, and
+    /// marks the archive objects that this timeline writes.
     pub(crate) id: u32,
     pub(crate) since: UnixMillis,
-    /// The catalog histories (timelines) whose archive objects this region may delete. Each object carries the id of the history
-    /// that stored it; `None` stands for objects of older releases, which carry none.
+    /// The catalog timelines whose archive objects this region may delete. Each object carries the id of the timeline that stored
+    /// it; `None` stands for objects of older releases, which carry none.
     pub(crate) owns: BTreeSet<Option<u32>>,
-    /// The ids of the catalog histories (timelines) from which this one descends by disaster recovery.
+    /// The ids of the catalog timelines from which this one descends by disaster recovery.
     inherited: BTreeSet<Option<u32>>,
     /// The number of the newest catalog backup, recorded before that backup is stored.
     pub(crate) copy: u64,
@@ -34,8 +35,8 @@ impl Record for ArchiveHistory {
 impl ArchiveHistory {
     pub(crate) const ID: &'static str = "current";
 
-    /// The catalog's initial history (timeline), used until one is recorded. Its id derives from the root certificate, so that a
-    /// data folder of an older release finds the catalog backups written after it.
+    /// The catalog's initial timeline, used until one is recorded. Its id derives from the root certificate, so that a data folder
+    /// of an older release finds the catalog backups written after it.
     pub(crate) fn first(root_pem: &str) -> ArchiveHistory {
         let digest = Sha256::digest(root_pem);
         let id = u32::from_be_bytes(*digest.first_chunk().expect("SHA-256 has 32 bytes"));
@@ -49,8 +50,8 @@ impl ArchiveHistory {
         }
     }
 
-    /// Starts a new history (timeline) in `catalog`. It may delete the old history's archive objects only if that one `is_over` for
-    /// certain.
+    /// Starts a new timeline in `catalog`, after a disaster recovery. The new timeline may delete the old one's archive objects
+    /// only if the old region `is_over` for certain.
     pub(crate) fn fork(&self, catalog: &mut Draft, is_over: bool) -> Result<(), CatalogError> {
         let id = rand::random();
         let now = UnixMillis::now();
@@ -69,7 +70,7 @@ impl ArchiveHistory {
             .try_for_each(|service| service.fork(catalog, now))
     }
 
-    /// This history record as it was at the previous catalog backup, if there was one.
+    /// This record of the catalog's backups as it was at the previous backup, if there was one.
     pub(crate) fn before_last_copy(&self) -> Option<ArchiveHistory> {
         (self.copy > 1).then(|| ArchiveHistory {
             copy: self.copy - 1,
@@ -77,7 +78,7 @@ impl ArchiveHistory {
         })
     }
 
-    /// Whether this history (timeline) uses ancestors' archive objects that it may not delete.
+    /// Whether this catalog timeline uses archive objects that it inherited in a disaster recovery, and may not delete.
     pub(crate) fn borrows(&self) -> bool {
         !self.inherited.is_subset(&self.owns)
     }
@@ -104,7 +105,7 @@ mod tests {
     use super::*;
     use crate::copy::tests::history;
 
-    /// Stored catalog backups depend on this naming. SHA-256 of `abc` is the first example of FIPS 180.
+    /// Stored catalog backups depend on how the first timeline is named. SHA-256 of `abc` is the first example of FIPS 180.
     #[test]
     fn the_first_history_is_named_by_the_root_certificate_and_owns_unmarked_objects() {
         let first = ArchiveHistory::first("abc");

@@ -1,7 +1,7 @@
 //! The archive's key, which the operator keeps.
 //!
-//! Nodes get only a key that is derived from it, and encrypt the catalog's copies with that. The certificate authority is
-//! encrypted with another one before it enters the catalog, so no node can read it.
+//! Nodes get only a key that is derived from it, and encrypt the catalog's backups with that. The certificate authority is
+//! encrypted with a second derived key before it enters the catalog, so no node can read it.
 
 use std::fs::Permissions;
 use std::io::{ErrorKind, Read};

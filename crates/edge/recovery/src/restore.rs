@@ -48,17 +48,17 @@ pub struct RestoreOptions {
     pub key: Key,
     /// This host's root keys, for the new nodes.
     pub root_keys: RootKeys,
-    /// The ids of the catalog histories (timelines) to restore. If empty, each region's latest.
+    /// The ids of the catalog timelines to restore; each disaster recovery starts a new timeline. If empty, each region's latest.
     pub histories: Vec<String>,
     /// The new nodes, each as `NODE=IP:PORT`. If empty, the region's former nodes are recreated on this machine.
     pub nodes: Vec<String>,
     /// Instead of `nodes`: hosts that run `quorate host`, this one first.
     pub hosts: Vec<IpAddr>,
-    /// Whether resources may fail because their objects are missing.
+    /// Whether the restore goes ahead although some resources will fail, because their archive objects are missing.
     pub despite_damage: bool,
 }
 
-/// The restore of one region, kept in its folder until everything is back.
+/// The state of one region's restore from the archive, kept in its folder until all resources are restored.
 #[derive(Serialize, Deserialize)]
 pub struct Restoration {
     /// The region.
@@ -239,8 +239,8 @@ impl Plan {
             .map(|node| (node.id.clone(), node.address))
             .collect();
         catalog.put(DIRECTORY_ID, &directory);
-        // Delete only the catalog records of nodes that are gone. The others must stay until their nodes rewrite them, so that a
-        // backup of this catalog remains restorable.
+        // Delete only the catalog records of nodes that the restored region lacks. The others must stay until their nodes rewrite
+        // them, so that a backup of this catalog remains restorable.
         for gone in former.iter().filter(|node| map.node(node).is_none()) {
             catalog.discard::<NodeRecord>(gone.as_str());
         }
@@ -325,7 +325,8 @@ mod tests {
     use super::*;
     use crate::copy::tests::{RELEASED, archive_with, fake_key};
 
-    /// Plans the restore of the catalog backup fixture, into a data folder that has one file with key 1 in it.
+    /// Plans a restore of the catalog backup fixture with test key number `key`. The data folder has one file, named `file`, that
+    /// holds key 1.
     async fn plan(key: u8, zones: &[char], file: &str) -> anyhow::Result<Vec<Plan>> {
         let (folder, archive) = archive_with(RELEASED).await;
         std::fs::write(folder.path().join(file), fake_key(1).reveal())?;

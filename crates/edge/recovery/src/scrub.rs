@@ -17,7 +17,8 @@ const ROUNDS_FOR_ALL: u64 = 30;
 /// Maximum delay before the first scrub, so that even a node that restarts daily runs one.
 const FIRST_ROUND_AFTER: Duration = Duration::from_secs(3_600);
 
-/// Checks a share of the backups' objects every so often, while `voter` leads. Works until the future is dropped.
+/// Periodically verifies a share of the backups' archive objects, while `voter` leads the catalog. Runs until the future is
+/// dropped.
 pub async fn scrub_archive(archive: Archive, voter: Arc<Replica>, lease: Lease, every_ms: u64) {
     let Some(round) = UnixMillis::now().0.checked_div(every_ms) else {
         return std::future::pending().await;

@@ -97,7 +97,7 @@ pub(crate) fn lasting(mut catalog: Draft) -> Draft {
     catalog
 }
 
-/// The part of a catalog that describes the archive's objects.
+/// The tables of a catalog that describe the resources' backups in the archive.
 pub(crate) fn backups_of(mut catalog: Draft) -> Result<Draft, CatalogError> {
     if catalog
         .read::<ArchiveEncryption>(ArchiveEncryption::ID)?

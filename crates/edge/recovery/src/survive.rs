@@ -27,7 +27,7 @@ use crate::services::{Outlook, outlooks};
 /// Timeout for checking whether the supposedly lost zones still respond.
 const LIFE_SIGN_WAIT: Duration = Duration::from_secs(3);
 
-/// The plan for the nodes of the surviving zone in one data folder.
+/// The plan for recovering a region from its one surviving zone, for the nodes in one data folder.
 pub struct Survival {
     layout: Layout,
     root_keys: RootKeys,
@@ -38,7 +38,7 @@ pub struct Survival {
     catalog: Option<(Voter, Draft)>,
     /// The lost nodes, which are fenced permanently.
     pub lost: BTreeSet<NodeId>,
-    /// The fate of each resource; empty on a host without the zone's voter.
+    /// The expected recovery outcome of each resource; empty on a host without the surviving zone's catalog voter.
     pub resources: Vec<Outlook>,
 }
 
@@ -88,8 +88,8 @@ impl Survival {
                 shut_out(&mut plan.directory, &plan.lost, GAP);
                 catalog.put(DIRECTORY_ID, &plan.directory);
             }
-            // Use a smaller version jump on a host without the voter, so that the catalog's directory of nodes supersedes this
-            // host's copy.
+            // Advance the node directory's version by less on a host without the catalog voter, so that the recovered catalog's
+            // directory supersedes this host's copy.
             None => shut_out(&mut plan.directory, &plan.lost, GAP / 100),
         }
         Ok(plan)
@@ -123,7 +123,7 @@ impl Survival {
         })?;
         ensure!(!catalog.list::<NodeRecord>()?.is_empty(), lacks);
         self.learn(catalog.read(DIRECTORY_ID)?.unwrap_or_default());
-        // Start a new history (timeline): the surviving zone's catalog may be older than the backups in the archive.
+        // Start a new catalog timeline: the surviving zone's catalog may be older than its backups in the archive.
         let history = catalog
             .read(ArchiveHistory::ID)?
             .unwrap_or_else(|| ArchiveHistory::first(identity.root_pem()));
@@ -140,7 +140,8 @@ impl Survival {
         }
     }
 
-    /// Carries the plan out. Returns the lost nodes that need a new host: those of `quorate up` are made anew here.
+    /// Executes the recovery from the surviving zone. Returns the lost nodes that need a new host; those of `quorate up` are
+    /// recreated here.
     pub async fn carry_out(mut self) -> anyhow::Result<BTreeSet<NodeId>> {
         let now = UnixMillis::now().0;
         directory_in(&self.layout.region(&self.zone.region()))?.learn(&self.directory)?;

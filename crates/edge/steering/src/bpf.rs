@@ -113,7 +113,7 @@ const LOAD_MAP: u8 = 0x18;
 const CALL: u8 = 0x85;
 const SKIP_IF: u8 = 0x15;
 const RETURN: u8 = 0x95;
-/// In the source register of `LOAD_MAP`: the value is a map's descriptor.
+/// The source register value of a `LOAD_MAP` instruction, which marks its immediate as a map's file descriptor.
 const IS_MAP: u8 = 1;
 const LOOK_UP: i32 = 1;
 const RELEASE: i32 = 86;

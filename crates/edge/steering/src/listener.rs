@@ -11,8 +11,8 @@ use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open}
 
 use crate::sockets;
 
-/// The sockets of each process when it was last read, by inode. Reading all processes takes long, and a zone's failovers
-/// need dozens of listeners at once.
+/// A cache of each process's socket descriptors, by inode. Scanning all processes takes long, and a zone's failovers need dozens of
+/// listeners at once.
 static SEEN: Mutex<BTreeMap<i32, BTreeMap<u64, i32>>> = Mutex::new(BTreeMap::new());
 
 /// Duplicates the socket that listens on `at` in this network namespace from its owning process. None if nothing listens.

@@ -88,7 +88,7 @@ impl Metrics {
 }
 
 impl Metrics {
-    /// Whether anybody reads the page: nodes are asked about partitions only then.
+    /// Whether the metrics page was scraped recently. Only then are nodes queried about their DynamoDB partitions.
     fn is_read(&self) -> bool {
         let read_at = self.read_at.lock().expect("no holder of the lock panics");
         read_at.is_some_and(|at| at.elapsed() < READ_WITHIN)
@@ -127,7 +127,8 @@ impl Metrics {
 }
 
 impl Metrics {
-    /// The page. It counts as read only if the caller `is_interested`: a read makes the gateway survey all partitions.
+    /// Renders the metrics page. The call counts as a scrape only if `is_interested`, since a scrape makes the gateway query all
+    /// DynamoDB partitions.
     pub fn page(&self, is_interested: bool) -> String {
         if is_interested {
             *self.read_at.lock().expect("no holder of the lock panics") = Some(Instant::now());

@@ -48,7 +48,7 @@ const SERIALIZED: [&str; 5] = [
     "iam",
     "route53",
 ];
-/// After this wait a call is sent out of turn, so that one stuck call does not block its service.
+/// After this wait for an emulator's per-service lock, a call is sent anyway, so that one stuck call does not block its service.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Forwards AWS calls to upstream endpoints, chosen by the service's signing name.
@@ -97,13 +97,14 @@ impl Forwarder {
         self.upstreams.get(service).or(self.upstreams.get(DEFAULT))
     }
 
-    /// Waits for the earlier calls of a [`SERIALIZED`] service. An endpoint with TLS is not taken for an emulator.
+    /// Waits for earlier calls to finish, for a service whose calls reach an emulator one at a time ([`SERIALIZED`]). An endpoint
+    /// with TLS is assumed not to be an emulator.
     async fn queue(&self, service: &str, upstream: &Upstream) -> Option<MutexGuard<'_, ()>> {
         let queue = self.queues.get(service).filter(|_| !upstream.has_tls())?;
         tokio::time::timeout(QUEUE_TIMEOUT, queue.lock()).await.ok()
     }
 
-    /// Forwards a request. One without a signature scope goes unsigned to the S3 endpoint.
+    /// Forwards a request to the upstream endpoint. A request without a SigV4 scope goes unsigned to the S3 endpoint.
     pub(crate) async fn send(
         &self,
         scope: Option<&Scope>,

@@ -111,7 +111,8 @@ impl Upstream {
         for name in ["authorization", "cookie", SECURITY_TOKEN] {
             headers.remove(name);
         }
-        // Emulators build URLs from the client's host, such as those of queues. A server with TLS insists on its own name.
+        // Keep the client's `Host` header for emulators, which build URLs from it, such as those of queues. A server with TLS needs
+        // its own name.
         if self.has_tls() || !headers.contains_key(HOST) {
             let own = self
                 .url

@@ -1,4 +1,4 @@
-//! The services behind the API listener. A test mode reset replaces them, while the listener keeps its port and its connections.
+//! The services behind the API listener. A reset of test mode replaces them, while the listener keeps its port and its connections.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -72,7 +72,7 @@ impl Switch {
         self.state.send_modify(|state| state.is_ready = true);
     }
 
-    /// Waits until a client asks for a reset. The backends are disconnected by then.
+    /// Waits until a client requests a reset of test mode. The API listener's backends are disconnected by then.
     pub async fn reset_asked(&self) {
         self.reset.notified().await;
     }
@@ -90,7 +90,7 @@ impl Switch {
         }
     }
 
-    /// Requests a reset, and waits until the new backends are ready. Concurrent requests share one reset.
+    /// Requests a reset of test mode, and waits until the new backends are ready. Concurrent requests share one reset.
     pub(crate) async fn reset(&self) {
         self.wait_for(|state| state.is_ready).await;
         if self

@@ -34,7 +34,7 @@ struct Sitter {
     address: IpAddr,
     /// Whether the connection has sent a request with a valid signature.
     is_known: bool,
-    /// The time from which it may be evicted; none while a request is being served.
+    /// The time from which this connection counts as idle and may be evicted; none while a request is being served.
     idle_from: Option<Instant>,
     leave: CancellationToken,
 }

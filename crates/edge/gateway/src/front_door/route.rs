@@ -111,7 +111,8 @@ impl ApiRequest<'_> {
             .as_ref()
             .is_some_and(|caller| !caller.scope.is_object_storage())
         {
-            // The request claimed S3 but is signed for another service, and that signature was verified against an empty body.
+            // The request's unverified scope said S3, but it is signed for another service, and that signature was verified against
+            // an empty body.
             return Err(answer::broken_body());
         }
         let _working = self.seat.work().ok_or_else(answer::too_many_connections)?;
@@ -156,7 +157,8 @@ impl ApiRequest<'_> {
         let admitted = self.admit(&held.bytes)?;
         let scope = &admitted.scope;
         if scope.is_object_storage() {
-            // The request claimed another service but is signed for S3, so its buffered body was never verified.
+            // The request's unverified scope named another service, but it is signed for S3, so its buffered body was never
+            // verified.
             return Err(answer::broken_body());
         }
         let _working = self.seat.work().ok_or_else(answer::too_many_connections)?;

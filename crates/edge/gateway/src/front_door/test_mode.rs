@@ -18,7 +18,7 @@ pub struct TestMode {
     pub account: AccountId,
     /// The running regions. The first one also serves requests for any other region name.
     pub regions: Vec<RegionName>,
-    /// Requests run here, so that a reset ends them and all tasks that they have started.
+    /// The runtime on which test mode's requests run, so that a reset ends them and all tasks that they have started.
     pub runtime: Handle,
     /// Deletes one access key's tables. Set only if each access key has tables of its own.
     pub reset_key: Option<KeyReset>,

@@ -15,19 +15,19 @@ use super::known::Names;
 
 /// Interval for polling the file that records the host's DNS setup.
 const POLL_EVERY: Duration = Duration::from_secs(1);
-/// The number of polls between two test lookups, once this host resolves the endpoints' DNS names.
+/// The number of polls of the host's DNS setup between two test lookups, once this host resolves the endpoints' DNS names.
 const POLLS_BETWEEN: u32 = 30;
 /// Consecutive failed lookups after which the API reports IP addresses instead of DNS names. A single query may be lost.
 const MISSES_MAX: u32 = 3;
 
-/// Maintains our entries in the hosts file, and has the relay advertise names while this host resolves them.
+/// The task that maintains Quorate's entries in the hosts file, and makes the API report DNS names while this host resolves them.
 pub(super) struct Check {
     names: Arc<Names>,
     note: PathBuf,
     /// Consecutive failed lookups.
     misses: u32,
     polls: u32,
-    /// The resolution mechanism found by the last poll.
+    /// How this host resolves the endpoints' DNS names, as of the last poll.
     way: Option<Resolution>,
     /// The last poll's error, kept so that it is logged once.
     trouble: Option<String>,
@@ -87,7 +87,8 @@ impl Check {
             }
             Some(Resolution::Resolver) => {}
             None => {
-                // The DNS setup was removed along with our hosts entries, but we may have rewritten them just afterwards.
+                // The DNS setup was just removed together with Quorate's hosts entries. Remove them again, since this task may have
+                // rewritten them meanwhile.
                 if let Some(Resolution::Hosts(file)) = before {
                     hosts::remove_hosts(&file)?;
                 }

@@ -64,7 +64,7 @@ impl Names {
         newest.map(|(_, names)| names.clone()).unwrap_or_default()
     }
 
-    /// Whether a change made at this time is old enough to appear in answers.
+    /// Whether a DNS change made at `since` is older than the configured staleness, and so appears in answers.
     fn is_told(&self, since: Instant) -> bool {
         since.elapsed() >= Duration::from_millis(self.config.stale_ms)
     }

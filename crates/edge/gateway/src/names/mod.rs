@@ -32,7 +32,7 @@ const FIRST_POLL: Duration = Duration::from_secs(2);
 pub enum Resolution {
     /// The host's resolver forwards queries to our DNS server.
     Resolver,
-    /// By lines in this file, as in `/etc/hosts`, which the gateway keeps up to date.
+    /// The host resolves endpoint names from this hosts file, as in `/etc/hosts`, which the gateway keeps up to date.
     Hosts(PathBuf),
 }
 

@@ -14,13 +14,14 @@ pub struct RelayConfig {
     pub address: IpAddr,
     /// Further IP addresses, for endpoints whose port is already taken at the shared address.
     pub own_addresses: Vec<IpAddr>,
-    /// Whether endpoints listen on all addresses, and take only ports of the range: a container publishes no others.
+    /// Whether the gateway runs in a container. Endpoints then listen on all addresses, and take only ports of the range that the
+    /// container publishes.
     pub published: bool,
-    /// The first port given out when the one asked for is taken everywhere.
+    /// The first port of the range that is used when the requested port is taken on every address.
     pub port_first: u16,
     /// The last port of the range that is used when the requested port is taken everywhere.
     pub port_last: u16,
-    /// Whether connections reach databases on this host without a relay, where the kernel can hand them over.
+    /// Whether connections reach databases on this host without the relay, if the kernel's BPF steering is available.
     pub direct: bool,
     /// How long a reserved port is held for its endpoint record to appear.
     pub reservation_ms: u64,

@@ -224,7 +224,8 @@ fn hand_on_cancel(line: &Arc<Line>, packet: &[u8]) {
         return;
     };
     add(&shared.stats.cancels);
-    // The backend's server is unknown here, so send it to all targets. The others do not know the key.
+    // Send the cancel request to all of the endpoint's servers, since the relay does not know which has the backend. The others
+    // ignore the unknown key.
     for target in line.slot.targets().addresses {
         let line = Arc::clone(line);
         let limit = shared.config.wait();

@@ -42,7 +42,7 @@ pub(crate) async fn lead(line: &Line) {
         at,
         led: BTreeSet::new(),
     };
-    // Cut leftover connections: an earlier gateway process may have steered them to an outdated target.
+    // Cut leftover connections: an earlier gateway process may have had the kernel steer them to an outdated server.
     leader.cut(line).await;
     tokio::select! {
         () = line.slot.gone.cancelled() => {}
@@ -55,7 +55,7 @@ pub(crate) async fn lead(line: &Line) {
 struct Leader<'s> {
     steering: &'s Steering,
     at: SocketAddrV4,
-    /// The targets to which the kernel has steered connections since those were last reset.
+    /// The database servers to which the kernel has steered connections, since such connections were last cut.
     led: BTreeSet<(Epoch, SocketAddr)>,
 }
 
@@ -93,7 +93,8 @@ impl Leader<'_> {
         loop {
             tokio::select! {
                 changed = targets.changed() => return changed.is_ok(),
-                // A connection reached the relay despite steering, so the target server may have exited.
+                // A connection reached the relay although the kernel should steer it to the database, so that server may have
+                // exited.
                 () = line.knock.notified(), if leads => {
                     if !self.steering.leads(self.at) {
                         return true;
@@ -103,7 +104,8 @@ impl Leader<'_> {
         }
     }
 
-    /// Steers connections to the target as soon as it lets clients in; false when they are not to be steered.
+    /// Has the kernel steer connections to the database server as soon as that accepts clients. Returns false if they must go
+    /// through the relay.
     async fn lead(&mut self, line: &Line, held: &Targets) -> bool {
         let &[target] = held.addresses.as_slice() else {
             return false;
@@ -126,7 +128,7 @@ impl Leader<'_> {
                 let found = tokio::task::spawn_blocking(move || find_listener(server)).await;
                 match found.map_err(io::Error::other).flatten() {
                     Ok(Some(listener)) => {
-                        // Record the target before steering begins, so that a later cut finds every steered connection.
+                        // Record the database server before steering begins, so that a later cut finds every steered connection.
                         self.led.insert((held.epoch, target));
                         line.leads.store(true, Ordering::Relaxed);
                         match self.steering.lead(self.at, listener.as_fd()) {
@@ -173,8 +175,8 @@ impl Leader<'_> {
     }
 }
 
-/// Resets the steered connections to an address, and returns their number. Relayed ones are spared: they belong to this process's
-/// user, which engines never run as.
+/// Resets the connections that the kernel steered from `at` to a database, and returns their number. Relayed ones are spared: they
+/// belong to this process's user, which engines never run as.
 fn cut_led(at: SocketAddrV4) -> io::Result<u64> {
     let (count, waiting) = cut_those(at, &[])?;
     if waiting.is_empty() {
@@ -186,8 +188,8 @@ fn cut_led(at: SocketAddrV4) -> io::Result<u64> {
     Ok(count + more)
 }
 
-/// Cuts the connections that engines hold, and unaccepted ones that were already waiting. Returns the count, and the other
-/// waiting connections.
+/// Cuts the connections to `at` that engines hold, and the unaccepted ones in `waited`. Returns the number cut, and the remaining
+/// unaccepted connections.
 fn cut_those(at: SocketAddrV4, waited: &[Connection]) -> io::Result<(u64, Vec<Connection>)> {
     let own = Owner::User(nix::unistd::geteuid().as_raw());
     let mut count = 0;

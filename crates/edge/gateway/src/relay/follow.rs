@@ -26,7 +26,7 @@ use crate::relay::ports::Reservations;
 use crate::relay::slot::{Slot, Targets};
 use crate::relay::stats::{EndpointReport, RelayStats, RelayStatsRead};
 
-/// Capacity of the channel that reports connections without a target. A lost report is repeated.
+/// The capacity of the channel that reports client connections to an endpoint without a server. A lost report is repeated.
 const KNOCKS_MAX: usize = 1_024;
 
 /// The state that all endpoints share.
@@ -63,7 +63,7 @@ pub(crate) struct Line {
     pub(crate) listening: AtomicBool,
     /// Whether the kernel steered connections straight to the database, bypassing the relay.
     pub(crate) leads: AtomicBool,
-    /// Notified of each connection that reaches the relay although steering is active.
+    /// Notified of each connection that reaches the relay, although the kernel should steer it straight to the database.
     pub(crate) knock: Notify,
     pub(crate) places: Arc<Semaphore>,
     pub(crate) shared: Arc<Shared>,
@@ -170,7 +170,8 @@ impl Relay {
         self.shared.changes.subscribe()
     }
 
-    /// Subscribes to reports of endpoints at which a connection finds no target. A waiting connection is reported every second.
+    /// Subscribes to reports of endpoints at which a connection finds no database server. A waiting connection is reported every
+    /// second.
     #[must_use]
     pub fn knocks(&self) -> broadcast::Receiver<(RegionName, String)> {
         self.shared.knocks.subscribe()
@@ -181,7 +182,7 @@ impl Relay {
         *self.shared.terminator() = Some(terminator);
     }
 
-    /// Reports that a DB proxy's client is waiting for an endpoint to get a target.
+    /// Reports that a DB proxy's client is waiting for an endpoint to get a database server.
     pub fn knock(&self, region: &RegionName, endpoint: &str) {
         // Sending fails only if nobody is subscribed.
         let _ = self

@@ -25,7 +25,8 @@ const FILES_OF_RELAYED: usize = 2;
 /// File descriptors for each client of a DB proxy. Its few pooled database connections are not counted.
 const FILES_OF_TERMINATED: usize = 1;
 
-/// Listens until the endpoint is gone. `reserved` is the listener held since the port was given out.
+/// Accepts an endpoint's connections until the endpoint is removed. `reserved` is the listener that was bound when its port was
+/// reserved.
 pub(crate) async fn listen(line: Arc<Line>, reserved: Option<StdListener>) {
     let reserved = reserved.and_then(|held| TcpListener::from_std(held).ok());
     let listener = match reserved {

@@ -34,7 +34,7 @@ impl Readiness {
         self.known.lock().expect("no holder of the lock panics")
     }
 
-    /// Invalidates a target's cached readiness, because it may have stopped or restarted.
+    /// Invalidates a database server's cached readiness, because it may have stopped or restarted.
     pub(crate) fn doubt(&self, target: SocketAddr) {
         self.known().remove(&target);
     }

@@ -1,9 +1,8 @@
 //! One endpoint's target servers, and the registry of its open connections.
 //!
-//! Invariants
-//! - `members` holds only connections entered under the current epoch and to a current target; a change takes the others out and
-//!   ends their tasks, in the same critical section that makes it visible, so that no connection can slip from an old target past
-//!   the change.
+//! Invariant: `members` holds only connections that were registered at the current epoch and to a current target. A change removes
+//! the others and ends their tasks, in the same critical section that publishes it. So no connection to an old target survives the
+//! change.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -18,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::relay::readiness::Readiness;
 
-/// Where connections go, and under which epoch.
+/// The database servers that an endpoint's connections go to, and the endpoint's epoch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Targets {
     pub(crate) addresses: Vec<SocketAddr>,
@@ -43,7 +42,7 @@ pub(crate) struct Slot {
     pub(crate) readiness: Readiness,
     /// The round-robin counter for choosing a target.
     turn: AtomicUsize,
-    /// Cancelled when the endpoint is gone; ends its listener and those who wait.
+    /// Cancelled when the endpoint is removed. That ends its listener, and the connections that wait for a server.
     pub(crate) gone: CancellationToken,
 }
 
@@ -128,7 +127,8 @@ impl Slot {
         members.cut(|_| true)
     }
 
-    /// Registers the calling task's connection to `address`. None if that is no longer a target in this epoch.
+    /// Registers the calling task's connection to the server at `address`. None if that is no longer one of the endpoint's servers
+    /// at this epoch.
     pub(crate) fn enter(
         &self,
         epoch: Epoch,

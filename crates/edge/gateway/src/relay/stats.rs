@@ -78,7 +78,7 @@ pub struct EndpointReport {
     pub listening: bool,
     /// Where connections go.
     pub targets: Vec<SocketAddr>,
-    /// The target's epoch.
+    /// The endpoint's epoch. When it changes, all older connections are cut.
     pub epoch: Epoch,
     /// Connections that are open.
     pub connections: usize,

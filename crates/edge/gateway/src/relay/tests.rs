@@ -56,7 +56,7 @@ fn region() -> RegionName {
     "us-east-1".parse().unwrap()
 }
 
-/// The first port of a block that no other test has, in this process or in another, until this process ends.
+/// Claims a block of ports that no other test has, in any process, until this process ends. Returns its first port.
 fn own_block() -> u16 {
     let (first, held) = (21_000..30_000)
         .step_by(BLOCK.into())
@@ -137,7 +137,7 @@ impl World {
             .unwrap();
     }
 
-    /// The port that is given out at the shared address.
+    /// Reserves an endpoint's address, and returns its port if it is on the shared IP address.
     fn reserve(&self, wanted: u16) -> Option<u16> {
         let at = self.relay.reserve(wanted.into())?;
         assert_eq!(at.host, None);
@@ -393,7 +393,8 @@ async fn a_cancel_request_goes_to_its_handler_and_not_to_the_database() {
         (ID.to_owned(), region(), target, packet.to_vec())
     );
     assert!(ended(&mut canceller).await);
-    // The server connection opened in advance for the cancel request carried no bytes, or it would appear first here.
+    // The relay connected to the server before it saw the cancel request. That connection must have carried no bytes, or it would
+    // appear first here.
     let mut sessions = sessions(database);
 
     let mut session = client(port).await;

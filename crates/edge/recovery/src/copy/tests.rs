@@ -9,7 +9,7 @@ use super::*;
 use crate::key::Office;
 use crate::keys_of_copies;
 
-/// A catalog backup from a released version: number 9 of history 42. It has three nodes, a secret, and one former key. Add
+/// A catalog backup from a released version: number 9 of timeline 42. It has three nodes, a secret, and one former key. Add
 /// fixtures, and never change this one.
 pub(crate) const RELEASED: &[u8] = include_bytes!("../../fixtures/catalog-copy-1");
 pub(crate) const NAME: &str = "catalog/us-east-1/0000002a/000000000009";

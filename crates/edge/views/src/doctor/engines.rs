@@ -11,7 +11,7 @@ use quorate_volume_fs::fuse::{WhyNot, supported};
 
 use super::Finding;
 
-/// An engine as users know it.
+/// A database engine, as `quorate doctor` reports it.
 struct Engine {
     title: &'static str,
     /// Its name in `quorate engine list`.

@@ -28,7 +28,8 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// The check of CPU and memory limits. It warns after nearly every start from a shell, so the startup message leaves it out.
+    /// The name of the check of instance classes' CPU and memory limits. It warns after nearly every start from a shell, so the
+    /// startup message omits it.
     pub const CLASS_LIMITS: &str = "class limits";
 
     pub(super) fn ok(check: &'static str, found: impl Into<String>) -> Finding {

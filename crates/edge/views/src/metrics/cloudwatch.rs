@@ -147,7 +147,7 @@ impl Figures {
             self.add(&subjects, "AuroraReplicaLag", "Milliseconds", lag_ms);
         }
         if is_of_replica && member.role == "writer" {
-            // AWS's value for a replica that does not replicate.
+            // Report AWS's special lag value for a replica whose replication is not running.
             self.add(
                 &subjects,
                 "AuroraBinlogReplicaLag",
@@ -192,7 +192,7 @@ fn used_bytes(volume: &ClusterVolume) -> Option<u64> {
         .sum()
 }
 
-/// The last minute of each metric of the services. Their names need no escapes in labels.
+/// Appends the last minute of each service's CloudWatch metrics to the metrics page. Their names need no escaping in labels.
 pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, Batch>) {
     for (statistic, is_sum) in [("average", false), ("sum", true)] {
         let name = format!("quorate_cloudwatch_last_{statistic}_value");

@@ -1,4 +1,4 @@
-//! The part of the metrics page that alerts read: catalogs, resources as wholes, disks and backups.
+//! The part of the metrics page that alerts read: catalog availability, each resource's overall health, disks and backups.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::metrics::family;
 use crate::metrics::resources::Resource;
 use crate::status::RegionStatus;
 
-/// Names and help texts. All are gauges.
+/// A Prometheus gauge's name and help text.
 type Family = (&'static str, &'static str);
 
 const CATALOG_UP: Family = (
@@ -48,7 +48,7 @@ const BACKUP_FAILING: Family = (
     "Whether the last trial restore failed, or a table's backup is stuck.",
 );
 
-/// One region's samples: family, labels after the region's, and value.
+/// One region's health samples, each with its metric family, its labels other than the region, and its value.
 pub(super) struct Samples(Vec<(Family, String, u64)>);
 
 impl Samples {

@@ -21,7 +21,7 @@ pub struct ClusterStatus {
     pub id: String,
     /// Its status, as the API reports it.
     pub status: String,
-    /// The version that it runs.
+    /// The engine version that the cluster runs.
     pub engine_version: String,
     /// The epoch at which the writer opens the volume.
     pub epoch: Epoch,
@@ -114,7 +114,7 @@ fn row(
         },
         engine: engine.map(|engine| word(&engine)),
         epoch: cluster.epoch,
-        // All members share one volume, so any that runs at the current epoch can reach every acknowledged commit.
+        // All members share one volume, so any member that runs at the current epoch has every acknowledged commit.
         in_sync: engine == Some(does) && cluster.runs(member),
         lag_bytes: None,
         lag_ms: report.as_ref().and_then(|report| report.lag_ms),

@@ -26,7 +26,8 @@ impl RegionStatus {
         self.lacks_of(&|_| true)
     }
 
-    /// Describes the missing redundancy on the nodes that `counts` accepts. It gets none for a member that is not placed yet.
+    /// Describes the missing redundancy on the nodes that `counts` accepts. `counts` is called with none for a member that has no
+    /// node yet.
     pub fn lacks_of(&self, counts: &dyn Fn(Option<&NodeId>) -> bool) -> Vec<String> {
         let down = self
             .nodes

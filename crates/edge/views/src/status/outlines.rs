@@ -22,7 +22,7 @@ use super::deliveries::Deliveries;
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Outline {
     pub(super) id: String,
-    /// Its name, if its id is a generated one.
+    /// The resource's user-visible name, if its id is a generated one.
     name: Option<String>,
     /// `instance`, `multi-az-cluster`, `aurora`, `proxy`, `blue-green`, `global-cluster`,
     /// `replication-group`, `cache-cluster`, `serverless-cache` or `memcached`.
@@ -30,7 +30,7 @@ pub struct Outline {
     engine: String,
     version: String,
     status: String,
-    /// The DB instance that it is a read replica of.
+    /// The DB instance that this resource is a read replica of.
     source: Option<String>,
     /// Whether the catalog has a primary that serves. The shards of a cache each have their own.
     is_serving: bool,
@@ -146,7 +146,7 @@ pub(super) fn of_deployment(stored: &Stored<Deployment>) -> Outline {
     }
 }
 
-/// Summarizes a global cluster, if this region is its home or has a member. Other linked regions have its record but do not list
+/// Summarizes a global cluster, if this region has its primary or a secondary. Other linked regions have its record but do not list
 /// it.
 pub(super) fn of_global(global: &GlobalCluster, region: &RegionName) -> Option<Outline> {
     let is_here = global.home == *region || global.members.contains_key(region);

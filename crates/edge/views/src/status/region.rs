@@ -26,7 +26,7 @@ use super::volumes::{self, ClusterVolume};
 pub struct RegionStatus {
     /// Its name.
     pub region: RegionName,
-    /// The node whose voter leads the catalog.
+    /// The node that leads the catalog's Raft group.
     pub leader: NodeId,
     /// The leader's term.
     pub term: u64,
@@ -36,7 +36,7 @@ pub struct RegionStatus {
     pub resources: Vec<ResourceStatus>,
     /// DB clusters; their members are among the resources.
     pub clusters: Vec<ClusterStatus>,
-    /// Each resource as a whole, for the console.
+    /// A summary of each resource, for the console.
     #[serde(skip)]
     pub outlines: Vec<Outline>,
     /// The settings that are stored but have no effect, by resource.
@@ -85,7 +85,7 @@ pub struct SentinelStatus {
     pub address: Option<std::net::SocketAddr>,
     /// The TLS address of the Sentinel for caches with transit encryption.
     pub tls_address: Option<std::net::SocketAddr>,
-    /// The Sentinel's report on each cache that it watches; empty while its node is away.
+    /// The Sentinel's report on each cache that it watches; empty while its node is down.
     pub caches: BTreeMap<String, Watched>,
 }
 
@@ -98,7 +98,7 @@ pub struct ResourceStatus {
     pub resource: String,
     /// Its shard, in a cache.
     pub shard: Option<u16>,
-    /// The kind of its resource.
+    /// The kind of the member's resource.
     pub kind: &'static str,
     /// Its status, as its API reports it.
     pub status: String,
@@ -112,7 +112,7 @@ pub struct ResourceStatus {
     pub state: String,
     /// The node's report on the engine; none when it does not report.
     pub engine: Option<String>,
-    /// Its resource's epoch.
+    /// The epoch of the member's instance, cluster or cache.
     pub epoch: Epoch,
     /// Whether the member is in sync with the primary.
     pub in_sync: bool,
@@ -132,7 +132,8 @@ pub struct ResourceStatus {
     pub detail: Option<String>,
 }
 
-/// Asks the region's leader and reads the catalog; with a surveyor, asks the nodes about their partitions too.
+/// Reads a region's status from its catalog and the catalog's leader. With a `surveyor`, also queries the nodes about their
+/// DynamoDB partitions.
 pub async fn region_status(
     region: &RegionName,
     remote: &std::sync::Arc<Remote>,

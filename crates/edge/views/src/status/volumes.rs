@@ -22,7 +22,7 @@ pub struct ClusterVolume {
     pub cluster: String,
     /// The cluster's resource id, which names the volume.
     pub resource_id: String,
-    /// The epoch at which the writer should have it open.
+    /// The epoch at which the writer should have the volume open.
     pub epoch: Epoch,
     /// The DB instance that writes.
     pub writer: Option<String>,
@@ -47,13 +47,13 @@ pub struct LogStatus {
     pub vdl: Lsn,
     /// The LSN of the last log record, acknowledged or not.
     pub last: Lsn,
-    /// Bytes that records carried since the volume was opened, each counted once.
+    /// The payload bytes of all log records since the volume was opened, each record counted once.
     pub payload_bytes: u64,
-    /// Payload bytes sent since the volume was opened, counted once for each copy that received them.
+    /// The payload bytes sent since the volume was opened, counted once for each segment that received them.
     pub sent_bytes: u64,
     /// The time of the report, in milliseconds since the volume was opened.
     pub at_ms: u64,
-    /// The log's growth per second between two reports; none where there was only one.
+    /// The log's growth per second between the writer's last two reports; none if there was only one.
     pub rate: Option<LogRate>,
 }
 
@@ -84,16 +84,16 @@ pub struct GroupStatus {
 /// A change of a group's segments that is under way.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Replacement {
-    /// The copy that is replaced.
+    /// The segment that is being replaced.
     pub outgoing: SegmentPlace,
-    /// The copy that replaces it.
+    /// The replacement segment.
     pub incoming: SegmentPlace,
 }
 
 /// One segment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct SegmentStatus {
-    /// Its number in its group.
+    /// The segment's copy number in its protection group.
     pub copy: u32,
     /// The node that has it.
     pub node: NodeId,
@@ -120,9 +120,9 @@ pub struct SegmentStatus {
 pub enum Health {
     /// In sync with its protection group.
     Sound,
-    /// Fetches from its peers the data that it never had.
+    /// The segment is being filled from its peers for the first time.
     Filling,
-    /// Fetches from its peers the data that it lost.
+    /// The segment has lost data, and is fetching it again from its peers.
     Repairing,
     /// The segment's node is down, or does not have the segment.
     Away,
@@ -391,7 +391,7 @@ mod tests {
         assert_eq!(
             rows,
             [
-                // Four segments report, and their write quorum has reached 90.
+                // Four segments report their LSNs, and 90 is the highest that a write quorum has.
                 (0, Some(0), Health::Sound),
                 (1, Some(0), Health::Sound),
                 (2, Some(0), Health::Sound),
