@@ -64,12 +64,12 @@ impl Allocator {
         Ok(space)
     }
 
-    /// Pages that can be taken.
+    /// The number of free pages.
     pub(crate) fn available(&self) -> u64 {
         self.free_pages + (self.max - self.end)
     }
 
-    /// Pages that are taken.
+    /// The number of allocated pages.
     pub(crate) fn used(&self) -> u64 {
         self.end - self.free_pages
     }
@@ -83,7 +83,7 @@ impl Allocator {
         })
     }
 
-    /// Takes up to `want` pages from `start` on, as many as are free there.
+    /// Allocates up to `want` contiguous pages at exactly `start`, as many as are free there.
     pub(crate) fn take_at(&mut self, start: u64, want: u64) -> Option<Run> {
         if start >= self.end {
             if start > self.end || want == 0 {

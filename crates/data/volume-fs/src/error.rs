@@ -44,7 +44,7 @@ pub enum FsError {
     /// EIO: the pages cannot be read or written any more.
     #[error(transparent)]
     Pages(PagesError),
-    /// EIO: what the pages hold is no file system, or a damaged one.
+    /// EIO: the volume contains no file system, or a corrupt one.
     #[error("the volume holds no valid file system: {0}")]
     Corrupt(String),
 }

@@ -39,7 +39,7 @@ impl Extents {
         self.map.iter().map(|(block, extent)| (*block, *extent))
     }
 
-    /// The volume page that holds this file block, and the number of blocks from it on that are in consecutive pages.
+    /// The volume page that holds this file block, and how many blocks from this one on are stored in consecutive pages.
     pub(crate) fn find(&self, block: u64) -> Option<(u64, u64)> {
         let (first, extent) = self.at_or_before(block)?;
         let inside = block - first;
@@ -52,7 +52,7 @@ impl Extents {
         Some((*first, *extent))
     }
 
-    /// The first block from this one on that has a page.
+    /// The first file block at or after `block` that has a volume page allocated.
     pub(crate) fn next_mapped(&self, block: u64) -> Option<u64> {
         if self.find(block).is_some() {
             return Some(block);
@@ -60,7 +60,7 @@ impl Extents {
         self.map.range(block..).next().map(|(first, _)| *first)
     }
 
-    /// The first block from this one on that has no page.
+    /// The first file block at or after `block` that is a hole: it has no volume page.
     pub(crate) fn next_hole(&self, mut block: u64) -> u64 {
         while let Some((_, left)) = self.find(block) {
             block += left;
@@ -89,7 +89,7 @@ impl Extents {
         self.map.range(start..end).map(|(block, e)| (*block, *e))
     }
 
-    /// One past the last block that has a page.
+    /// The index after the file's last allocated block.
     pub(crate) fn end(&self) -> u64 {
         self.map
             .last_key_value()

@@ -5,7 +5,7 @@
 
 use crate::state::State;
 
-/// A growing file preallocates at least its size divided by this, up to `SHORT_PAGES_MAX`.
+/// A growing file preallocates at least its size divided by this number, up to `SHORT_PAGES_MAX` pages.
 const SHORT_SHARE: u64 = 8;
 const SHORT_PAGES_MAX: u64 = 64;
 /// A large preallocation is this multiple of the file's size, capped at the volume's used pages divided by `LONG_SHARE`.
@@ -57,7 +57,7 @@ mod tests {
         true
     }
 
-    /// `GIB=131072` gives the figures for the largest volume.
+    /// Set the environment variable `GIB=131072` to get the figures for the largest volume.
     #[test]
     fn tables_that_grow_side_by_side_take_few_extents() {
         let gib: u64 = std::env::var("GIB").map_or(2_048, |gib| gib.parse().unwrap());

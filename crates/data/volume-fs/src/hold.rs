@@ -27,7 +27,7 @@ struct Hold {
     ends: Instant,
 }
 
-/// The open holds: partly received writes, which delay consistency points.
+/// The `write()` calls that the kernel split and has only partly delivered. They delay consistency points in the volume's log.
 #[derive(Debug, Default)]
 pub(crate) struct Holds {
     open: HashMap<u64, Hold>,
@@ -58,7 +58,7 @@ impl Holds {
             .is_some_and(|since| now.duration_since(since) > Duration::from_millis(CHAIN_MS_MAX))
     }
 
-    /// Records a write, which may start, continue or complete the file's partly received write.
+    /// Records a FUSE write, which may start, continue or complete a `write()` that the kernel split into pieces.
     pub(crate) fn written(
         &mut self,
         ino: u64,

@@ -18,7 +18,7 @@ const FOLDER: u32 = 0o040_000;
 const FILE: u32 = 0o100_000;
 const LINK: u32 = 0o120_000;
 
-/// A file's number: the same as long as the file is there.
+/// An inode number, stable for the file's lifetime.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ino(pub u64);
 
@@ -30,7 +30,7 @@ impl Ino {
 /// A file's attributes, as `stat` reports them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Attributes {
-    /// Its number.
+    /// The inode number.
     pub ino: Ino,
     /// Type and permissions, as in `st_mode`.
     pub mode: u32,
@@ -40,11 +40,11 @@ pub struct Attributes {
     pub gid: u32,
     /// Device number of a special file.
     pub rdev: u32,
-    /// How many names it has.
+    /// The number of hard links.
     pub links: u32,
-    /// Bytes.
+    /// The file's length in bytes.
     pub size: u64,
-    /// Pages that it takes.
+    /// The number of volume pages allocated to the file.
     pub pages: u64,
     /// Bytes of a page.
     pub page_bytes: u64,
@@ -52,7 +52,7 @@ pub struct Attributes {
     pub atime: SystemTime,
     /// Last change of the contents.
     pub mtime: SystemTime,
-    /// Last change of anything.
+    /// The last change of contents or attributes.
     pub ctime: SystemTime,
 }
 
@@ -79,7 +79,7 @@ pub(crate) struct Inode {
 pub(crate) struct Folder {
     pub(crate) parent: u64,
     pub(crate) entries: BTreeMap<Name, Entry>,
-    /// Names in the order of their cookies: a listing goes on after a cookie, whatever became of the names before.
+    /// The folder's names by `readdir` cookie. A listing can resume after a cookie even if earlier entries were added or removed.
     pub(crate) order: BTreeMap<u64, Name>,
     /// How many of the entries are folders.
     pub(crate) folders: u32,

@@ -1,4 +1,4 @@
-//! Reads all metadata of a volume, and makes an empty file system.
+//! Loads a file system's metadata from a volume, or formats an empty file system.
 
 use std::collections::{BTreeMap, HashMap};
 

@@ -19,7 +19,7 @@ use crate::own_pages::OwnPages;
 use crate::page_map::PageMap;
 use crate::unit::{Unit, zeros};
 
-/// The number of a promoted reader's local pages that are written back to the volume in one batch.
+/// The number of a promoted reader instance's locally written pages that are written back to the volume in one batch.
 const DRAINED_PAGES: usize = 32;
 
 /// A copy-on-write layer over read-only base pages. Changed pages are stored in a local file.
@@ -33,7 +33,7 @@ pub struct Overlay {
 pub(crate) struct Layers {
     pub(crate) own: OwnPages,
     pub(crate) bases: Vec<Base>,
-    /// The location of the engine's checkpoint pointer. Set once the reader has taken over the volume.
+    /// The location of the database's checkpoint pointer. Set once the reader instance has been promoted, and writes to the volume.
     pub(crate) checkpoint: Option<Checkpoint>,
 }
 
@@ -50,7 +50,7 @@ pub(crate) struct Checkpoint {
 }
 
 impl Base {
-    /// A base layer that maps every page number to itself.
+    /// Wraps read-only pages as an overlay's base layer, with an identity mapping of page numbers.
     pub(crate) fn whole(pages: Arc<dyn Pages>) -> Base {
         let map = PageMap::from_iter([(
             0,
@@ -64,10 +64,11 @@ impl Base {
 }
 
 impl Overlay {
-    /// An overlay without changes. The file is emptied, or made; it takes space as pages are changed.
+    /// Creates an empty copy-on-write overlay over `base`. Its file at `path` is created or truncated, and grows as pages are
+    /// changed.
     ///
     /// # Errors
-    /// When the file cannot be made.
+    /// When the file cannot be created.
     pub fn new(base: Arc<dyn Pages>, path: &Path) -> io::Result<Overlay> {
         let own = OwnPages::create(path, base.page_bytes())?;
         Ok(Overlay {
@@ -107,7 +108,7 @@ impl Overlay {
 }
 
 impl Layers {
-    /// The index of the base layer that has a page, and the page's number in that layer.
+    /// The index of the overlay's read-only base layer that has a page, and the page's number in that layer.
     fn locate(&self, page: PageId) -> Option<(usize, PageId)> {
         let mut bases = self.bases.iter().enumerate();
         bases.find_map(|(index, base)| Some((index, PageId(base.map.get(page.0)?))))
@@ -167,7 +168,7 @@ impl Layers {
         Ok(false)
     }
 
-    /// Writes a batch of the reader's local pages back to the volume. None if no local page is left.
+    /// Writes a batch of a promoted reader instance's local pages back to the volume. None if no local page is left.
     pub(crate) fn drain(&mut self, point: Point) -> Result<Option<Lsn>, PagesError> {
         let pages: Vec<u64> = self.own.pages.keys().copied().take(DRAINED_PAGES).collect();
         if pages.is_empty() {

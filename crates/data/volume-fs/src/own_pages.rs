@@ -13,7 +13,8 @@ use nix::fcntl::{FallocateFlags, fallocate};
 use quorate_cipher::ScratchPages;
 use quorate_volume::PagesError;
 
-/// Pages that stay in memory after a write. The end of a log is written and read many times, and is encrypted only once this way.
+/// The number of recently written pages buffered in memory. The end of a log is written and read many times, and so is encrypted
+/// only once.
 const RECENT_PAGES_MAX: usize = 16;
 
 /// The sequence number of a write to a reader's local overlay.
@@ -138,7 +139,7 @@ impl OwnPages {
         Ok(())
     }
 
-    /// Makes a locally stored page read as zeros.
+    /// Makes a page in the reader instance's local overlay read as zeros.
     pub(crate) fn discard(&mut self, page: u64) {
         self.forget(page);
         self.note(page, None);

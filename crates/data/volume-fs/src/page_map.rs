@@ -1,4 +1,4 @@
-//! A map from one numbering of pages to another, kept as runs: its size follows the extents, not the data.
+//! A map between two numberings of pages, stored as contiguous ranges. Its size grows with the number of extents, not of pages.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ impl PageMap {
         (page - first < to.len).then(|| to.start + (page - first))
     }
 
-    /// Maps the pages from `first` on, none of which is mapped yet.
+    /// Maps the pages from `first` on to the page range `to`. None of them may be mapped yet.
     pub(crate) fn insert(&mut self, first: u64, mut to: Run) {
         let after = first + to.len;
         if let Some(next) = self.0.get(&after).filter(|next| next.start == to.end()) {
@@ -49,7 +49,7 @@ impl PageMap {
         }
     }
 
-    /// The pages that are mapped.
+    /// The page ranges that have a mapping.
     pub(crate) fn runs(&self) -> impl Iterator<Item = Run> {
         self.0.iter().map(|(first, to)| Run {
             start: *first,

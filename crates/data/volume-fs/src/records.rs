@@ -5,7 +5,7 @@ use crate::error::FsError;
 /// Bytes of an inode's row.
 pub(crate) const INODE_BYTES: usize = 56;
 
-/// An inode's row. How many links it has is not in it: the entries that name it are counted.
+/// An inode's stored metadata row. It has no link count: that is derived by counting directory entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct InodeRow {
     pub(crate) ino: u64,
@@ -52,7 +52,7 @@ impl InodeRow {
     }
 }
 
-/// Blocks of a file and the pages in which they lie.
+/// A stored extent: a range of a file's blocks, and the volume pages that hold them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ExtentRow {
     pub(crate) ino: u64,
@@ -82,7 +82,7 @@ impl ExtentRow {
     }
 }
 
-/// A name in a folder.
+/// A stored directory entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct EntryRow<'a> {
     pub(crate) parent: u64,

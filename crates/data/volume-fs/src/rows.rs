@@ -11,11 +11,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::error::FsError;
 
-/// Bytes of a slot.
+/// The size of one slot of a metadata page, in bytes.
 pub(crate) const SLOT_BYTES: usize = 32;
 const PAYLOAD_BYTES: usize = SLOT_BYTES - 1;
 const MORE: u8 = 0xff;
-/// Maximum pages with free space to try before the heap grows.
+/// Maximum metadata pages searched for free slots before another page is added.
 const TRIES_MAX: usize = 32;
 
 /// The kind of a metadata row.
@@ -38,7 +38,7 @@ impl Tag {
     }
 }
 
-/// Where a row begins.
+/// The location of a metadata row's first slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct RowId {
     pub(crate) page: u64,
@@ -46,13 +46,13 @@ pub(crate) struct RowId {
 }
 
 impl RowId {
-    /// Its offset in its page, in bytes.
+    /// The metadata row's byte offset in its page.
     pub(crate) fn offset(self) -> usize {
         usize::from(self.slot) * SLOT_BYTES
     }
 }
 
-/// Slots that a payload of this many bytes takes.
+/// The number of slots in a metadata page that a row with this payload size occupies.
 pub(crate) fn slots_of(payload_bytes: usize) -> usize {
     payload_bytes.div_ceil(PAYLOAD_BYTES)
 }
@@ -104,12 +104,12 @@ impl Rows {
         }
     }
 
-    /// How many pages the heap has.
+    /// The number of metadata pages.
     pub(crate) fn pages(&self) -> u64 {
         self.pages.len() as u64
     }
 
-    /// Adds a page of zeros.
+    /// Adds an empty page to the metadata heap.
     pub(crate) fn add_page(&mut self, page: u64) {
         let slots = Slots {
             used: vec![false; self.slots_per_page].into(),
@@ -132,7 +132,7 @@ impl Rows {
         })
     }
 
-    /// Gives a row's slots back.
+    /// Frees a metadata row's slots.
     pub(crate) fn give(&mut self, row: RowId, count: usize) {
         self.mark(row.page, usize::from(row.slot), count, false);
     }
@@ -155,7 +155,7 @@ impl Rows {
         }
     }
 
-    /// Adds a page that has rows, and calls `row` with each one and its payload, which zeros may follow.
+    /// Loads a stored metadata page, and calls `row` for each of its rows. A row's payload may have trailing zero padding.
     ///
     /// # Errors
     /// When the page does not parse, and those of `row`.

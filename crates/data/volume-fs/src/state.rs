@@ -28,7 +28,7 @@ pub(crate) struct State {
     pub(crate) page_bytes: u64,
     pub(crate) inodes: HashMap<u64, Inode>,
     pub(crate) rows: Rows,
-    /// Where the metadata pages lie.
+    /// The page ranges that hold the file system's metadata.
     pub(crate) runs: Vec<Run>,
     pub(crate) space: Allocator,
     /// Pages preallocated for growing files. They are reserved in memory only.
@@ -36,13 +36,13 @@ pub(crate) struct State {
     pub(crate) ready_pages: u64,
     pub(crate) next_ino: u64,
     pub(crate) next_cookie: u64,
-    /// Inodes without a name that nobody has open: their pages are to be freed.
+    /// Orphaned inodes, unlinked and not open, whose pages are still to be freed.
     pub(crate) dying: Vec<u64>,
     pub(crate) holds: Holds,
     /// Whether something was written since the last consistency point.
     pub(crate) point_owed: bool,
     pub(crate) last: Lsn,
-    /// Why nothing can be written any more.
+    /// The error that made the file system permanently unwritable, if any.
     pub(crate) failed: Option<PagesError>,
 }
 
@@ -55,7 +55,7 @@ impl State {
         self.inodes.get_mut(&ino).ok_or(FsError::NotFound)
     }
 
-    /// Pages that files may take.
+    /// The number of free pages available for file data.
     pub(crate) fn available(&self) -> u64 {
         self.space.available() + self.ready_pages
     }
@@ -127,7 +127,7 @@ impl State {
         Ok(())
     }
 
-    /// Makes an inode without a name.
+    /// Creates an inode that no directory entry refers to yet.
     pub(crate) fn add_inode(
         &mut self,
         unit: &mut Unit,
@@ -275,7 +275,7 @@ impl State {
         unit.touch(ino);
     }
 
-    /// Called when an inode loses a name or a user. Queues it for freeing if it has neither left.
+    /// Called when an inode loses a hard link or a kernel reference. Queues it for freeing if it has neither left.
     pub(crate) fn unlinked(&mut self, ino: u64) {
         let Some(inode) = self.inodes.get(&ino) else {
             return;

@@ -17,7 +17,7 @@ const VERSION: u32 = 1;
 const RUNS_AT: usize = 64;
 const RUN_BYTES: usize = 16;
 
-/// How many runs of metadata pages the superblock can hold.
+/// How many ranges of metadata pages the superblock can list.
 pub(crate) fn runs_max(page_bytes: usize) -> usize {
     (page_bytes - RUNS_AT) / RUN_BYTES
 }
@@ -38,7 +38,7 @@ pub(crate) fn write_head(unit: &mut Unit, page_bytes: usize) {
     unit.bytes(0, 0, Bytes::copy_from_slice(&head(page_bytes)));
 }
 
-/// Writes one run of metadata pages.
+/// Writes one entry of the superblock's list of metadata page ranges.
 pub(crate) fn write_run(unit: &mut Unit, index: usize, run: Run) {
     let mut bytes = [0; RUN_BYTES];
     bytes[..8].copy_from_slice(&run.start.to_le_bytes());

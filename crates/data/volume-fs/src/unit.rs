@@ -19,7 +19,7 @@ pub(crate) fn zeros(len: usize) -> Bytes {
     Bytes::from_static(&ZEROS[..len])
 }
 
-/// The page writes of one operation, and the inodes whose sync must cover them.
+/// An atomic batch: the page writes of one file system operation, and the inodes whose fsync must wait for them.
 #[derive(Debug, Default)]
 pub(crate) struct Unit {
     writes: Vec<PageWrite>,
@@ -55,7 +55,7 @@ impl Unit {
         self.bytes(row.page, row.offset(), framed.into());
     }
 
-    /// Writes what differs between the row as it stands and as it shall be. Both have the same length.
+    /// Writes only the bytes of a metadata row that differ between `old` and `new`. Both have the same length.
     pub(crate) fn row_changed(&mut self, row: RowId, old: &[u8], new: &[u8]) {
         debug_assert_eq!(old.len(), new.len(), "a row keeps its length");
         let mut pieces: Vec<(usize, usize)> = Vec::new();
@@ -71,7 +71,7 @@ impl Unit {
         }
     }
 
-    /// Frees a row: the tags of all its slots become zero.
+    /// Frees a metadata row, by zeroing the tag byte of each of its slots.
     pub(crate) fn row_freed(&mut self, row: RowId, slots: usize) {
         self.bytes(row.page, row.offset(), zeros((slots - 1) * SLOT_BYTES + 1));
     }

@@ -1,4 +1,4 @@
-//! Random operations, crashes at any place, and what is there afterwards.
+//! Runs random file system operations, simulates crashes at arbitrary points, and compares the recovered state with a model.
 //!
 //! `QUORATE_VOLUME_FS_SEED` runs one seed; otherwise a few are run.
 
@@ -30,7 +30,7 @@ struct World {
     model: Model,
     /// The inodes that stay referenced, as the kernel keeps open files referenced.
     open: Vec<Id>,
-    /// The model's history: each state, with the number of write batches from which it holds.
+    /// Each past state of the reference model, with the number of volume write batches after which the file system must match it.
     story: Vec<(usize, Model)>,
 }
 
@@ -301,7 +301,7 @@ impl World {
         }
     }
 
-    /// The volume has no space for an operation: nothing has changed.
+    /// Handles an operation that failed because the volume is full. It must have changed nothing.
     fn refused(&mut self) {
         let full = quorate_volume::PagesError::NoSpace("a test".to_owned());
         self.pages.refuse(Some(full));

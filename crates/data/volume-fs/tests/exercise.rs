@@ -189,7 +189,7 @@ fn work(root: &Path, worker: u8) {
     }
 }
 
-/// Maps a file for reading and writing, and changes it there.
+/// A Python script that changes a file through `mmap`, and checks that `pread` and `pwrite` stay coherent with the mapping.
 const MAPS: &str = r#"
 import mmap, os, sys
 path = sys.argv[1]

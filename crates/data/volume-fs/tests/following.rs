@@ -1,4 +1,4 @@
-//! A reader that repeats a writer's changes, moves onto newer views, and takes the volume over.
+//! Tests of a reader instance's file system: it replays a writer's changes, switches to newer volume snapshots, and is promoted.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -118,7 +118,8 @@ fn versions(files: &FileSystem) -> BTreeMap<String, Vec<u8>> {
         .collect()
 }
 
-/// Makes the same few changes to the writer's and the reader's files. Versions repeat, as they may in a file that was made again.
+/// Makes the same few random changes to the writer's and the reader's files. Blocks' version numbers may repeat, as in a recreated
+/// file.
 fn change_both(pair: &Pair, rng: &mut ChaCha8Rng) {
     for _ in 0..rng.random_range(0..25) {
         let name = ["table", "index", "map", "private"][rng.random_range(0..4)];

@@ -1,4 +1,4 @@
-//! A `write()` that arrives in pieces leaves no consistency point between them.
+//! Tests that the volume's log gets no consistency point between the pieces of a `write()` that the kernel split.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 

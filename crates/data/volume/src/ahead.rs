@@ -40,7 +40,7 @@ struct State {
 
 /// The result of a page cache lookup.
 pub(crate) struct Polled<'a> {
-    /// For each page that is asked for: its bytes, if they are in memory.
+    /// Each requested page's bytes, if the page is cached.
     pub(crate) found: Vec<Option<Bytes>>,
     /// The indices of the requested pages that are not cached.
     pub(crate) missing: Vec<usize>,
@@ -54,7 +54,7 @@ pub(crate) struct Polled<'a> {
 enum Turn<'a> {
     /// Prefetch the missing page's whole chunk, and drop this guard once its pages are cached.
     Ahead(UnderWay<'a>),
-    /// Fetch only the missing pages, without read-ahead.
+    /// Fetch only the pages that missed the cache, without read-ahead.
     Alone,
     /// Check the cache again: another reader has fetched the chunk meanwhile.
     PollAgain,
@@ -167,7 +167,7 @@ impl ReadAhead {
         Turn::Ahead(UnderWay { of: self, chunk })
     }
 
-    /// Records that this many prefetched pages were requested.
+    /// Earns read-ahead credit for this many prefetched pages that were then requested.
     fn used(&self, pages: u64) {
         if pages > 0 {
             self.lock().earn(USED_EARNS * pages);
@@ -258,7 +258,7 @@ mod tests {
             let second = scope.spawn(|| ahead.turn(PageId(2), 63, false));
             drop(first);
             let turn = second.join().unwrap();
-            // The second reader may have arrived after the first one's fetch ended.
+            // The second reader may have arrived after the first reader's fetch ended, and so may not have waited for it.
             assert!(matches!(turn, Turn::PollAgain | Turn::Ahead(_)));
         });
     }

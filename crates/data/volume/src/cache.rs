@@ -22,14 +22,14 @@ struct Cached {
     ahead: bool,
 }
 
-/// A page that was found.
+/// A page found in the page cache.
 pub(crate) struct Hit {
     pub(crate) bytes: Bytes,
     /// Whether this is the first request for a prefetched page.
     pub(crate) first: bool,
 }
 
-/// Pages in memory.
+/// The in-memory cache of a volume's pages.
 pub(crate) struct PageCache {
     pages: HashMap<PageId, Cached>,
     clock: VecDeque<PageId>,
@@ -66,7 +66,7 @@ impl PageCache {
         self.pages.contains_key(&page)
     }
 
-    /// Caches a page as the record at this LSN left it.
+    /// Caches a page's content after the log record at this LSN was applied to it.
     pub(crate) fn written(&mut self, page: PageId, bytes: Bytes, lsn: Lsn) {
         self.put(page, bytes, lsn, false);
     }

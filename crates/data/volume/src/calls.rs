@@ -74,7 +74,7 @@ pub(crate) struct SealOf {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct SurveyOf {
     pub(crate) segment: SegmentId,
-    /// The caller's membership epoch.
+    /// The version of the protection group's set of copies that the RPC's sender knows.
     pub(crate) membership: MembershipEpoch,
 }
 
@@ -92,7 +92,7 @@ pub(crate) struct ReadFrom {
     pub(crate) at: Lsn,
 }
 
-/// Pages in the order that was asked for, without the zeros at their ends.
+/// The pages in request order, each without its trailing zeros.
 pub(crate) type PagesRead = Result<Vec<Bytes>, SegmentError>;
 
 /// A request to list the possibly non-zero pages from `from` on, as of an LSN. The segment must have reached that LSN, which is a
@@ -104,16 +104,16 @@ pub(crate) struct ListFrom {
     pub(crate) at: Lsn,
 }
 
-/// Some of a segment's pages, ascending.
+/// One batch of a segment's page ids, ascending.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListedPages {
-    /// Runs of pages: the first one, and how many.
+    /// Contiguous page ranges, each as its first page and its length.
     pub runs: Vec<(PageId, u64)>,
     /// The page at which the listing resumes; none at the end.
     pub next: Option<PageId>,
 }
 
-/// A segment's pages.
+/// The response to a request to list a segment's page ids.
 pub(crate) type PagesListed = Result<ListedPages, SegmentError>;
 
 /// A response that lists a segment's pages, and the ranges among them that may have changed.
@@ -130,14 +130,14 @@ pub(crate) struct PullFrom {
 pub(crate) struct PulledRecords {
     /// The peer's history of log truncations, if the requester's is older.
     pub(crate) history: Option<CutHistory>,
-    /// Records in the order of LSNs; fewer than there are when they are many.
+    /// One size-limited batch of log records, in LSN order.
     pub(crate) records: Vec<Record>,
     /// Whether the peer has already coalesced the requested records into pages. The requester must then copy pages instead.
     pub(crate) coalesced: bool,
     pub(crate) complete: Complete,
 }
 
-/// A peer's records.
+/// The response to a segment's request for the log records that it is missing.
 pub(crate) type Pulled = Result<PulledRecords, SegmentError>;
 
 /// A request to copy a peer's stored pages from `from` on. The peer pauses coalescing for a while.
@@ -147,7 +147,7 @@ pub(crate) struct CopyFrom {
     pub(crate) from: PageId,
 }
 
-/// Some of a peer's pages.
+/// One batch of pages that a peer sends to a segment being rebuilt.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct CopiedPages {
     pub(crate) pages: Vec<(PageId, Lsn, Bytes)>,
@@ -163,9 +163,9 @@ pub(crate) type Copied = Result<CopiedPages, SegmentError>;
 /// The data that segments retain while a reader pins an LSN.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Keeps {
-    /// Pages as they are at the LSN.
+    /// Retains the page versions as of the pinned LSN.
     Pages,
-    /// Also the records above the LSN, which are not coalesced into pages.
+    /// Retains the page versions, and also keeps the log records above the pinned LSN from being coalesced into pages.
     Records,
 }
 
@@ -174,9 +174,9 @@ pub(crate) enum Keeps {
 pub(crate) struct HoldAt {
     pub(crate) volume: VolumeId,
     pub(crate) view: u64,
-    /// The LSN to hold; none releases the hold.
+    /// The LSN whose page versions must be retained; none releases them.
     pub(crate) at: Option<Lsn>,
-    /// The data that the hold retains.
+    /// Whether only page versions are retained, or later log records too.
     pub(crate) keeps: Keeps,
 }
 
@@ -195,9 +195,9 @@ pub(crate) struct TimesAbove {
 /// An LSN, and a timestamp at which the log was complete up to it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimeMark {
-    /// A VDL.
+    /// A volume durable LSN (VDL).
     pub lsn: Lsn,
-    /// The time, by the clock of the node that recorded it.
+    /// When the LSN was durable, by the clock of the node that recorded it.
     pub at: UnixMillis,
 }
 
@@ -208,7 +208,7 @@ pub struct SegmentStatus {
     pub page_bytes: u64,
     /// The segment complete LSN: the end of the segment's gapless chain of records.
     pub scl: Lsn,
-    /// The membership epoch that the segment knows.
+    /// The newest version of its protection group's set of copies that the segment knows.
     pub membership: MembershipEpoch,
     /// The durable LSN (VDL) that the segment last learned, with its group's last record at or below it.
     pub complete: Complete,
@@ -224,13 +224,13 @@ pub struct SegmentStatus {
     pub trouble: Option<String>,
 }
 
-/// Why a segment does not do what it was asked.
+/// Why a segment fails a request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum SegmentError {
     /// The protocol rejects the request, as for a stale epoch.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The segment is not on that node.
+    /// The requested segment is not on the node that received the request.
     #[error("the segment is not here")]
     Elsewhere,
     /// The segment has not yet received all records that the read needs.
@@ -239,7 +239,7 @@ pub enum SegmentError {
     /// The segment no longer keeps page versions as old as the requested LSN.
     #[error("versions that old are not kept")]
     TooOld,
-    /// The disk failed, or what it holds is damaged.
+    /// The segment's disk failed, or its stored data is corrupt.
     #[error("{0}")]
     Disk(String),
 }

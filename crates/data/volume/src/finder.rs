@@ -1,4 +1,4 @@
-//! Finds out what a volume's segments have, without a writer.
+//! Queries a volume's segments for the durable LSN, without involving a writer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -34,7 +34,8 @@ impl Finder {
         }
     }
 
-    /// Finds a durable LSN and holds its page versions. Also returns each group's last record at or below it.
+    /// Finds a durable LSN, and has the segments retain its page versions. Also returns each protection group's last record at or
+    /// below that LSN.
     pub(crate) async fn find(&self) -> Option<(Lsn, BTreeMap<GroupIndex, Lsn>)> {
         let mut known: BTreeMap<GroupIndex, Lsn> = BTreeMap::new();
         let mut answering = BTreeSet::new();
@@ -141,7 +142,8 @@ impl Finder {
         None
     }
 
-    /// Asks every node to retain page versions at an LSN, and waits for the responsive nodes. The others may not retain them.
+    /// Asks every node to retain the page versions at an LSN. Waits only for the nodes in `answering`, so other nodes may not
+    /// retain them.
     pub(crate) async fn hold(&self, at: Option<Lsn>, answering: &BTreeSet<Place>) {
         self.hold_and_keep(at, Keeps::Pages, answering).await;
     }

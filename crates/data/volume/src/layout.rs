@@ -9,23 +9,23 @@ use quorate_base::NodeId;
 
 use crate::protocol::{GroupIndex, GroupSizes, Membership, VolumeId};
 
-/// The format of volumes that adds compressed changes and larger groups.
+/// Volume format version 2, which adds compressed log records and larger protection groups.
 pub const FORMAT_2: u32 = 2;
 /// The newest format of volumes that Quorate reads.
 pub const VOLUME_FORMAT: u32 = FORMAT_2;
 
-/// A volume's shape and its segments.
+/// A volume's page size and protection groups, and the nodes that hold its segments.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Layout {
     /// The volume.
     pub volume: VolumeId,
     /// Bytes of a page.
     pub page_bytes: u32,
-    /// Pages of each of the first protection groups.
+    /// The number of pages in a protection group of the initial size. Later groups may be larger.
     pub pages_per_group: u64,
     /// The first protection group that is larger than the initial size: see [`GroupSizes`].
     pub larger_from: Option<GroupIndex>,
-    /// The newest format that every node of the region reads.
+    /// The newest volume format version that every node of the region can read.
     pub format: u32,
     /// The protection groups that exist, from 0 on without gaps.
     pub groups: BTreeMap<GroupIndex, GroupLayout>,
@@ -45,12 +45,12 @@ pub struct GroupLayout {
 pub struct Place {
     /// The node.
     pub node: NodeId,
-    /// Its node-to-node address.
+    /// The node's address for internal RPCs.
     pub address: SocketAddr,
 }
 
 impl Layout {
-    /// Which group holds which pages.
+    /// The sizes of the protection groups, which map each page to its group.
     #[must_use]
     pub fn sizes(&self) -> GroupSizes {
         GroupSizes {
@@ -65,7 +65,7 @@ impl Layout {
         self.format >= FORMAT_2
     }
 
-    /// The groups' memberships.
+    /// Each protection group's set of copies that count towards quorums.
     #[must_use]
     pub fn memberships(&self) -> BTreeMap<GroupIndex, Membership> {
         let groups = self.groups.iter();
@@ -74,7 +74,7 @@ impl Layout {
             .collect()
     }
 
-    /// Where a copy lies.
+    /// The node and address of one copy of a protection group.
     #[must_use]
     pub fn place(&self, group: GroupIndex, copy: u32) -> Option<&Place> {
         self.groups.get(&group)?.places.get(&copy)

@@ -1,4 +1,4 @@
-//! Asks segments which pages a group has.
+//! Queries a protection group's segments for the ids of its pages.
 
 use std::time::Duration;
 

@@ -15,7 +15,7 @@ pub trait Pages: Send + Sync + 'static {
     /// Bytes of a page: a power of two, 4,096 to 65,536.
     fn page_bytes(&self) -> usize;
 
-    /// How many pages there are at most, each of them readable.
+    /// The volume's capacity in pages. Every page below it is readable.
     fn pages_max(&self) -> u64;
 
     /// A page as the last write left it, `page_bytes` long; zeros when it was never written or was discarded.
@@ -24,7 +24,7 @@ pub trait Pages: Send + Sync + 'static {
     /// When the page cannot be read.
     fn read(&self, page: PageId) -> Result<Bytes, PagesError>;
 
-    /// Several pages, in the order asked for. An implementation that can, reads them at once.
+    /// Reads several pages, and returns them in request order. An implementation may read them concurrently.
     ///
     /// # Errors
     /// When a page cannot be read.
@@ -67,9 +67,9 @@ pub struct PageWrite {
 /// A change to a page's content.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Content {
-    /// These bytes are at `offset`, the others stay.
+    /// Overwrites the page's bytes at `offset`, and leaves the rest unchanged.
     Bytes {
-        /// From the beginning of the page, in bytes; the data ends within the page.
+        /// The byte offset in the page. The data must end within the page.
         offset: usize,
         /// The new bytes.
         data: Bytes,
@@ -93,13 +93,13 @@ pub enum PagesError {
     /// Another writer has taken the volume over: nothing that was not synced will survive.
     #[error("the volume has another writer")]
     Fenced,
-    /// The page lies beyond the end.
+    /// The page is beyond the end of the volume.
     #[error("page {0} lies beyond the end of the volume")]
     BeyondEnd(PageId),
     /// The disk is full, on this node or on the segments' nodes.
     #[error("no space is left: {0}")]
     NoSpace(String),
-    /// This view of the volume is for reading.
+    /// The volume was opened as a read-only snapshot.
     #[error("this view of the volume is read-only")]
     ReadOnly,
     /// Too few segments answer, or a disk failed.

@@ -29,7 +29,7 @@ const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
 /// Maximum pages in one read RPC.
 pub(crate) const PAGES_MAX: usize = 256;
 
-/// Where in the log to read a group.
+/// The LSNs at which to read a protection group's pages.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ReadPoint {
     /// The LSN as of which pages are read.
@@ -44,7 +44,7 @@ pub(crate) struct Reading {
     pub(crate) caller: Arc<Caller>,
     layout: RwLock<Layout>,
     own: NodeId,
-    /// Copies that did not answer, and until when others are asked first.
+    /// Copies that failed to answer a read, each with the time until which reads prefer other copies.
     avoided: Mutex<BTreeMap<(GroupIndex, u32), Instant>>,
 }
 
@@ -75,7 +75,8 @@ impl Reading {
         self.layout.read().expect("no holder panics").sizes()
     }
 
-    /// Reads whole pages of one group. `can` says which copies may be asked. `point` is called again for each attempt.
+    /// Reads whole pages of one protection group. `can` selects the copies that may be read. `point` supplies the LSN, anew for
+    /// each attempt.
     pub(crate) async fn pages(
         &self,
         group: GroupIndex,
@@ -118,7 +119,7 @@ impl Reading {
         pages.into_iter().map(whole).collect()
     }
 
-    /// The copies that may be asked, the nearest first, those that failed lately last.
+    /// The copies that may serve a read, in order of preference: nearest first, and recently failed ones last.
     pub(crate) fn in_order(
         &self,
         group: GroupIndex,

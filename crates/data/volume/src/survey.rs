@@ -11,7 +11,7 @@ use crate::calls::{SURVEY, SealAnswer, SurveyOf};
 use crate::finder::{CALL_TIMEOUT, Finder, MORE_ANSWERS};
 use crate::protocol::{Found, GroupIndex, Lsn, READ_QUORUM, Sealed, find};
 
-/// The survey responses from the segments of each group's current set.
+/// Each protection group's reports of records and state, from the segments in its current set of copies.
 type Answers = BTreeMap<GroupIndex, Vec<Sealed>>;
 
 impl Finder {
@@ -33,7 +33,8 @@ impl Finder {
         Some(find(&told.collect()))
     }
 
-    /// Queries the segments once. Waits for a read quorum of each group, and briefly for further responses.
+    /// Queries the segments once for their records and state. Waits for a read quorum of each protection group, and briefly for
+    /// further responses.
     async fn ask(&self) -> Option<Answers> {
         let mut asked = JoinSet::new();
         for (index, group) in &self.layout.groups {

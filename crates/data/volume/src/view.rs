@@ -25,11 +25,11 @@ use crate::pages::{PageWrite, Pages, PagesError, Point};
 use crate::protocol::{Complete, GroupIndex, Lsn, PageId};
 use crate::reading::{PAGES_MAX, ReadPoint, Reading};
 
-/// Backoff between attempts to find a read point.
+/// Backoff between attempts to find a durable LSN at which to read the volume.
 const TRY_AGAIN: Duration = Duration::from_millis(100);
 /// Interval at which a read view renews the retention of its page versions.
 pub(crate) const RENEW_EVERY: Duration = Duration::from_secs(10);
-/// Maximum attempts to find a read point.
+/// Maximum attempts to find a durable LSN at which to read the volume.
 const TRIES_MAX: usize = 50;
 
 /// A read-only snapshot of a volume at one LSN.
@@ -46,17 +46,18 @@ pub struct VolumeView {
     releases: bool,
 }
 
-/// The view's read-ahead cache. It never goes stale, because the view's LSN is fixed.
+/// A volume snapshot's read-ahead cache. It never goes stale, because the snapshot's LSN is fixed.
 struct Memory {
     cache: Mutex<PageCache>,
     ahead: ReadAhead,
 }
 
 impl VolumeView {
-    /// Opens a view at the newest LSN that segments know to be complete. `id` names the view among all of the volume's.
+    /// Opens a snapshot (view) at the newest LSN that the segments know to be durable. `id` must be unique among the volume's
+    /// views.
     ///
     /// # Errors
-    /// When some group's segments do not answer.
+    /// When some protection group's segments do not answer.
     pub async fn open(
         caller: Arc<Caller>,
         layout: Layout,
@@ -95,7 +96,8 @@ impl VolumeView {
         let deadline = Instant::now() + within;
         let mut bound: Option<Lsn> = None;
         loop {
-            // Keep the lowest bound: each one covers all writes acknowledged before this call began.
+            // Keep the lowest upper bound on acknowledged LSNs: each bound covers all writes acknowledged before this function was
+            // called.
             bound = match (bound, finder.reached().await) {
                 (Some(bound), Some(newer)) => Some(bound.min(newer)),
                 (bound, newer) => bound.or(newer),
@@ -173,14 +175,14 @@ impl VolumeView {
         self
     }
 
-    /// Has segments drop the read view's versions as soon as the view is dropped.
+    /// Makes the segments release this snapshot's retained page versions as soon as it is dropped.
     #[must_use]
     pub fn released_on_drop(mut self) -> VolumeView {
         self.releases = true;
         self
     }
 
-    /// Pages of each of the first protection groups.
+    /// The number of pages in a protection group of the initial size. Later groups may be larger.
     #[must_use]
     pub fn pages_per_group(&self) -> u64 {
         self.reading.sizes().pages
@@ -202,7 +204,7 @@ impl VolumeView {
             .await;
     }
 
-    /// Each group's VDL and last record, as of the read view.
+    /// For each protection group, the snapshot's durable LSN (VDL) and the group's last record at or below it.
     #[must_use]
     pub fn complete(&self) -> BTreeMap<GroupIndex, Complete> {
         let complete = |(group, tail): (&GroupIndex, &Lsn)| {
@@ -246,7 +248,7 @@ impl VolumeView {
         Ok((all, changed))
     }
 
-    /// The LSN at which the view reads.
+    /// The LSN as of which this snapshot reads the volume.
     #[must_use]
     pub fn at(&self) -> Lsn {
         self.at
@@ -267,7 +269,7 @@ impl VolumeView {
         Ok(self.runtime.block_on(read)?.0)
     }
 
-    /// Reads pages as of the view's LSN.
+    /// Reads pages as of the snapshot's LSN.
     fn read_pages(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PagesError> {
         let Some(Memory { cache, ahead }) = &self.memory else {
             return self.read_from_segments(pages);

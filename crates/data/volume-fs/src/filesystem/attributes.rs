@@ -19,7 +19,7 @@ pub struct SetAttributes {
     pub gid: Option<u32>,
     /// Length in bytes.
     pub size: Option<u64>,
-    /// Last read.
+    /// The access time.
     pub atime: Option<SystemTime>,
     /// Last change of the contents.
     pub mtime: Option<SystemTime>,

@@ -38,7 +38,7 @@ pub(crate) struct Shared {
     pub(crate) pages: Arc<dyn Pages>,
     state: Mutex<State>,
     pub(crate) read_only: bool,
-    /// Notified when the last hold (a partly received write) has ended.
+    /// Notified when no `write()` that the kernel split into pieces is still partly received.
     pub(crate) holds_ended: Condvar,
     /// Wakes the timer thread when a partly received write gives it a deadline to watch.
     timer: Condvar,
@@ -117,7 +117,7 @@ impl FileSystem {
         *slot = Some(Arc::new(act));
     }
 
-    /// Why nothing can be written any more.
+    /// The error that made the file system permanently unwritable, if any.
     #[must_use]
     pub fn failure(&self) -> Option<PagesError> {
         self.shared.lock().failed.clone()
@@ -188,7 +188,7 @@ impl Shared {
         self.state.lock().expect("no operation panics half done")
     }
 
-    /// The lock for an operation that writes.
+    /// Locks the file system's state for an operation that writes.
     pub(crate) fn lock_to_write(&self) -> Result<MutexGuard<'_, State>, FsError> {
         if self.read_only {
             return Err(FsError::ReadOnly);
@@ -266,7 +266,8 @@ impl Shared {
         }
     }
 
-    /// Writes a deferred consistency point once no partly received write is open. A failure is recorded in the state.
+    /// Writes a postponed consistency point to the volume's log, once no `write()` that the kernel split is still partly received.
+    /// A failure is recorded in the state.
     pub(crate) fn mark_if_owed(&self, state: &mut State) {
         if state.failed.is_none() {
             let _ = self.commit(state, Unit::default());
@@ -296,7 +297,7 @@ impl Shared {
         }
     }
 
-    /// Reads the state anew after an operation that changed it in memory and did not reach the log.
+    /// Reloads the file system's state from the volume, after a failed operation changed it in memory without reaching the log.
     fn reload(&self, state: &mut State) {
         let loaded = load::load(self.pages.as_ref());
         let mut fresh = match loaded {

@@ -4,7 +4,7 @@ use super::FileSystem;
 use crate::error::FsError;
 use crate::inode::{Attributes, Ino};
 
-/// A name in a listing.
+/// One entry of a directory listing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listed {
     /// The name.

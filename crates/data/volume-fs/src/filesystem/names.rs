@@ -41,7 +41,7 @@ impl FileSystem {
         self.shared.lock().find(path).map(Ino)
     }
 
-    /// Finds a name, and counts the inode as looked up until it is forgotten.
+    /// Resolves a name in a folder, and raises the inode's kernel lookup count (FUSE's `lookup`).
     ///
     /// # Errors
     /// When there is no such name or folder.
@@ -193,7 +193,7 @@ impl FileSystem {
         })
     }
 
-    /// Renames.
+    /// Renames a file or folder.
     ///
     /// # Errors
     /// Those of `renameat2`.

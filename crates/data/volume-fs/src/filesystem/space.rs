@@ -33,7 +33,7 @@ pub enum Seek {
 }
 
 impl FileSystem {
-    /// Gives pages to a range of a file, or takes them away.
+    /// Allocates or frees pages for a byte range of a file, as `fallocate` does.
     ///
     /// # Errors
     /// When there is no such file, or no space; nothing is changed then.

@@ -1,4 +1,4 @@
-//! Maps a reader's pages to the volume's pages that hold the same file blocks.
+//! Maps an Aurora reader instance's pages to the volume's pages that hold the same file blocks.
 
 use super::sharing::{FileKind, Sharing};
 use crate::allocate::Run;
@@ -6,7 +6,7 @@ use crate::inode::ROOT;
 use crate::page_map::PageMap;
 use crate::state::State;
 
-/// Maps a reader's pages to the volume's pages that hold the same block of the same file.
+/// Maps an Aurora reader instance's pages to the volume's pages that hold the same block of the same file.
 #[derive(Default)]
 pub(super) struct Counterparts {
     pub(super) all: PageMap,
@@ -46,8 +46,8 @@ impl Counterparts {
     }
 }
 
-/// The path, inode and kind of each shared file. Files with several hard links are left out, since they have no single match in
-/// the volume.
+/// The path, inode and kind of each file that a reader instance shares with the volume. Files with several hard links are left out,
+/// since they have no single match in the volume.
 pub(super) fn shared_files(state: &State, sharing: &Sharing) -> Vec<(String, u64, FileKind)> {
     let mut files = Vec::new();
     let mut folders = vec![(String::new(), ROOT)];
@@ -75,7 +75,7 @@ pub(super) fn shared_files(state: &State, sharing: &Sharing) -> Vec<(String, u64
     files
 }
 
-/// The pages that hold metadata or belong to a file, each mapped to itself.
+/// An identity mapping of the pages that hold metadata or belong to a file.
 pub(super) fn pages_in_use(state: &State) -> PageMap {
     let extents = state.inodes.values().flat_map(|inode| inode.extents.iter());
     let runs = extents.map(|(_, extent)| extent.run());

@@ -37,8 +37,8 @@ const DRAIN_PAUSE_MAX: Duration = Duration::from_millis(20);
 const DRAIN_SLOWLY_FOR: Duration = Duration::from_secs(5);
 
 impl Follower {
-    /// Gives the reader the rest of the engine's log from a volume whose writer is gone. The reader's engine must have stopped
-    /// streaming.
+    /// Copies the rest of the database's WAL to a reader instance, from a volume whose writer is gone. The reader's engine must
+    /// have stopped streaming.
     ///
     /// # Errors
     /// When the reader's files cannot be written.
@@ -71,8 +71,8 @@ impl Follower {
         Ok(())
     }
 
-    /// Replaces the volume's files by the reader's, and has all later writes go to the volume. The engine must have replayed
-    /// the whole log. Call [`Follower::drain`] afterwards.
+    /// Promotes a reader instance's file system: its files replace the volume's, and all later writes go to the volume. The engine
+    /// must have replayed the whole log. Call [`Follower::drain`] afterwards.
     ///
     /// # Errors
     /// When pages cannot be read or written, or too many differ.
@@ -106,7 +106,7 @@ impl Follower {
             .filter_map(|(page, own)| Some((kept.get(page)?, own)))
             .collect();
         let former = std::mem::replace(&mut layers.bases, vec![Base::whole(pages)]);
-        // Drop the former read view on another thread, since freeing its cache is slow.
+        // Drop the former volume snapshot on another thread, since freeing its cache is slow.
         std::thread::spawn(move || drop(former));
         layers.checkpoint = Some(checkpoint);
         next.take_over(&mut ours);
@@ -221,8 +221,8 @@ impl Follower {
 }
 
 impl State {
-    /// Gives the file at `path` the size of the file `other` in `theirs`, and allocates the same blocks. Creates the file if it
-    /// is missing.
+    /// Makes the file at `path` mirror inode `other` of the file system `theirs`: the same size, and the same blocks allocated.
+    /// Creates the file if it is missing.
     fn make_like(
         &mut self,
         unit: &mut Unit,
@@ -294,7 +294,8 @@ impl State {
         Ok(())
     }
 
-    /// Moves the pages that only `former` used to an orphan inode. That is freed in bounded batches, also after a crash.
+    /// Moves the pages that only the replaced file system `former` used to an orphan inode. That inode is freed in bounded batches,
+    /// also after a crash.
     fn orphan_the_rest(&mut self, unit: &mut Unit, former: &State) -> Result<(), FsError> {
         let in_use = pages_in_use(self);
         let heir = self.add_inode(unit, orphan())?;

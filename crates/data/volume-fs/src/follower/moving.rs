@@ -33,12 +33,13 @@ pub struct Follower {
     pub(super) overlay: Arc<Overlay>,
     pub(super) sharing: Sharing,
     pub(super) is_handing_over: AtomicBool,
-    /// The writer's checkpoint and the reader's write sequence number when the reader last moved to a newer view.
+    /// The writer's checkpoint pointer and the reader's local write sequence number, as of the reader's last switch to a newer
+    /// volume snapshot.
     last_move: Mutex<(Vec<u8>, Stamp)>,
 }
 
 impl Follower {
-    /// Opens the files of an overlay that was not written yet.
+    /// Opens a reader instance's file system on a copy-on-write overlay that has no local writes yet.
     ///
     /// # Errors
     /// As [`FileSystem::open`].
@@ -56,13 +57,13 @@ impl Follower {
         })
     }
 
-    /// The reader's files.
+    /// The reader instance's file system.
     #[must_use]
     pub fn files(&self) -> &Arc<FileSystem> {
         &self.files
     }
 
-    /// The sequence number of the overlay's latest write.
+    /// The sequence number of the reader instance's latest local page write.
     #[must_use]
     pub fn stamp(&self) -> Stamp {
         self.overlay.layers().own.last
@@ -112,7 +113,7 @@ impl Follower {
             }
         }
         let former = std::mem::replace(&mut layers.bases, vec![Base { pages, map }]);
-        // Release the lock before dropping the former read view, since freeing its cache is slow.
+        // Release the lock before dropping the former volume snapshot, since freeing its cache is slow.
         drop((layers, former));
         Ok(self.overlay.shrink()?)
     }
@@ -132,7 +133,8 @@ impl Follower {
         Ok(())
     }
 
-    /// The pages that the reader still reads from an older view, and for which the new view has no matching block.
+    /// The pages that a reader instance still reads from an older volume snapshot, and that have no matching file block in the new
+    /// snapshot.
     pub(super) fn unmatched(&self, counterparts: &PageMap) -> Vec<PageId> {
         let layers = self.overlay.layers();
         let shared = layers.bases.iter().flat_map(|base| base.map.runs());
@@ -160,8 +162,8 @@ impl Follower {
         Ok(())
     }
 
-    /// The reader's local pages that the read view has caught up with, each with its page in the view. Only pages written after
-    /// `since` are compared.
+    /// A reader instance's locally written pages that the volume snapshot `view` makes redundant, each with its page in the
+    /// snapshot. Only pages written after `since` are compared.
     fn caught_up(
         &self,
         view: &dyn Pages,

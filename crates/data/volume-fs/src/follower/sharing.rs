@@ -1,4 +1,4 @@
-//! An engine's rules for the files that a reader shares with the volume.
+//! A database engine's rules for which files a reader instance shares with the cluster volume.
 
 use std::ops::Range;
 
@@ -9,20 +9,21 @@ use crate::error::FsError;
 /// An engine's rules for which files a reader shares with the volume. Paths are relative to the root, as in `base/5/1259`.
 #[derive(Clone)]
 pub struct Sharing {
-    /// The kind of a file that is shared; none for one that is the reader's alone.
+    /// Classifies a file that the reader instance shares with the volume, by path; none if the file is private to the reader.
     pub kind_of: fn(&str) -> Option<FileKind>,
     /// Reads the version (page LSN) of a [`FileKind::Versioned`] page, if it has one.
     pub version_of: fn(&[u8]) -> Option<u64>,
-    /// The file that says where recovery starts. It is not shared, and is written in place.
+    /// The database's file that records where crash recovery starts. A reader does not share it with the volume, and it is written
+    /// in place.
     pub checkpoint_file: &'static str,
     /// The bytes of the checkpoint file's first page that locate the start of recovery.
     pub checkpoint_bytes: Range<usize>,
 }
 
-/// How to tell that the volume has what a reader wrote to a shared file.
+/// The rule that decides when a reader instance's local write to a file is redundant, because the volume has it too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileKind {
-    /// The engine's log. A reader only writes what the volume already has.
+    /// The database's WAL. A reader instance only writes log data that the volume already has.
     Log,
     /// A reader's page is redundant once the volume's page has the same version (page LSN) or a later one.
     Versioned,
@@ -30,13 +31,13 @@ pub enum FileKind {
     Plain,
 }
 
-/// Why a reader could not move to a newer view, or take over the volume. Reader and volume are unchanged.
+/// Why a reader instance could not switch to a newer volume snapshot, or take over the volume. Reader and volume are unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FollowError {
-    /// Its files or the volume's cannot be read or written.
+    /// The reader instance's files or the volume's cannot be read or written.
     #[error(transparent)]
     Files(#[from] FsError),
-    /// The reader has begun to take over the volume, so it can no longer move to a newer view.
+    /// The reader instance's promotion has begun, so it can no longer switch to a newer volume snapshot.
     #[error("the reader is taking the volume over")]
     HandingOver,
     /// Too many of the reader's pages have no matching block in the volume. Holds their number.

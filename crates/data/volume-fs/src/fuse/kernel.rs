@@ -4,7 +4,7 @@ use std::io;
 
 use fuser::{InitFlags, KernelConfig};
 
-/// How much one request may carry.
+/// Maximum payload of one FUSE request, in bytes.
 pub(super) const REQUEST_BYTES_MAX: u32 = 1 << 20;
 const BACKGROUND_MAX: u16 = 64;
 

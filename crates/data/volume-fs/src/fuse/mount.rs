@@ -34,7 +34,7 @@ pub enum MountError {
     /// A process has a file open, or its working folder, in the mount.
     #[error("{0} is in use")]
     Busy(PathBuf),
-    /// The kernel refused.
+    /// The kernel refused to mount or unmount at this path.
     #[error("{0}: {1}")]
     Refused(PathBuf, io::Error),
     /// Unmounted, but the last writes are not known to be durable.
@@ -42,7 +42,7 @@ pub enum MountError {
     LastSync(FsError),
 }
 
-/// A file system at its mount point. Dropping it unmounts, waiting for nobody.
+/// A mounted file system. Dropping it unmounts lazily, without waiting for open files.
 pub struct Mounted {
     mountpoint: PathBuf,
     /// The mount's unique source name in `/proc/self/mountinfo`.
@@ -113,7 +113,8 @@ fn config(options: &MountOptions, source: &str, read_only: bool) -> Config {
     config
 }
 
-/// Mounts without fuser's help. Its own mounts are unmounted by path when they are dropped, also when something else is there by then.
+/// Mounts directly, instead of through the `fuser` crate. That crate unmounts by path on drop, even if another mount has taken the
+/// path by then.
 fn mount_as_root(
     server: Server,
     mountpoint: &Path,
@@ -140,7 +141,7 @@ fn mount_as_root(
         })
 }
 
-/// Removes what a process left behind that died with its mount.
+/// Removes the stale FUSE mount that a dead process left at this mount point.
 fn remove_dead_mount(mountpoint: &Path) -> io::Result<()> {
     loop {
         // Probe with `statvfs`: the kernel may answer `stat` from its cache, even for a dead mount.
@@ -152,8 +153,8 @@ fn remove_dead_mount(mountpoint: &Path) -> io::Result<()> {
     }
 }
 
-/// Has the kernel read ahead as much as one request may carry; it grants new mounts an eighth of that. Where `/sys` cannot be written, as in
-/// many containers, things stay as they are.
+/// Raises the kernel's read-ahead for this mount to the maximum FUSE request size; the default is an eighth of that. Does nothing
+/// where `/sys` is read-only, as in many containers.
 fn read_further_ahead(source: &str) {
     let mounts = std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
     let ours = |line: &&str| {
@@ -172,7 +173,7 @@ fn read_further_ahead(source: &str) {
     }
 }
 
-/// Whether the mount of this source is there, with none on top of it.
+/// Whether the mount with this source name exists, and no other mount covers it.
 fn is_on_top(source: &str) -> bool {
     let mounts = std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
     let mounts = mounts.lines().rev().filter_map(|line| {
@@ -259,7 +260,7 @@ impl Mounted {
             match gone {
                 Ok(()) => {}
                 Err(error) => match error.raw_os_error().map(Errno::from_raw) {
-                    // Somebody else has unmounted it.
+                    // Another process has already unmounted the file system.
                     Some(Errno::EINVAL | Errno::ENOENT) => {}
                     Some(Errno::EBUSY) => return Err(MountError::Busy(place)),
                     _ => return Err(MountError::Refused(place, error)),

@@ -9,12 +9,12 @@ pub struct MountOptions {
     pub name: String,
     /// The number of FUSE worker threads, and so of concurrent operations, including syncs.
     pub threads: usize,
-    /// How long the kernel may go on using names and attributes. The file system is their only writer.
+    /// How long the kernel may cache directory entries and attributes. Nothing but this file system changes them.
     pub cached_for: Duration,
-    /// Whether files change beneath the kernel, as a [`crate::Follower`]'s do. It then caches neither contents nor missing names.
-    /// Otherwise it could join the halves of two versions of a page.
+    /// Whether to use direct I/O, for files that change without the kernel's knowledge, as a [`crate::Follower`]'s do. The kernel
+    /// then caches neither contents nor missing names. Otherwise it could mix halves of two versions of a page.
     pub direct: bool,
-    /// The user who owns all files but root's. Without one, the mount shows the stored owners.
+    /// The user shown as the owner of all files that root does not own. Without one, the mount shows the stored owners.
     pub user: Option<MountUser>,
 }
 
@@ -25,7 +25,8 @@ pub struct MountUser {
     pub uid: u32,
     /// The group id that the mount shows.
     pub gid: u32,
-    /// The user id that this user's new files store. Earlier releases need that of the host's shared account.
+    /// The uid stored in the inodes of this user's new files. Earlier releases expect the uid of the host's shared engine account
+    /// there.
     pub stored_uid: u32,
 }
 

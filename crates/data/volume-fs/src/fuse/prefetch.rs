@@ -63,7 +63,7 @@ struct Stream {
 }
 
 impl Streams {
-    /// Records a read, and returns the file's chunks to prefetch next.
+    /// Records a read of a file, and returns the chunks to prefetch if the file is being read sequentially.
     fn note(&mut self, ino: Ino, read: Range<u64>) -> Range<u64> {
         let known = self
             .0

@@ -1,4 +1,4 @@
-//! The kernel's requests, translated. Nothing is decided here but what the kernel may cache.
+//! Translates the kernel's FUSE requests into file system calls. The only decision made here is what the kernel may cache.
 
 use std::ffi::OsStr;
 use std::io;

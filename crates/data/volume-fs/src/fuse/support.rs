@@ -18,17 +18,17 @@ pub enum WhyNot {
         "/dev/fuse is missing: load the kernel module `fuse`; start a container with `--device /dev/fuse --cap-add SYS_ADMIN`"
     )]
     NoDevice,
-    /// The device may not be opened.
+    /// The device `/dev/fuse` cannot be opened.
     #[error(
         "/dev/fuse cannot be opened ({0}): start a container with `--device /dev/fuse --cap-add SYS_ADMIN`"
     )]
     DeviceForbidden(String),
-    /// Root, but not allowed to mount.
+    /// The process runs as root, but lacks the capability to mount.
     #[error(
         "this container may not mount: start it with `--cap-add SYS_ADMIN` (and `--device /dev/fuse`)"
     )]
     MayNotMount,
-    /// Not root, and the program that mounts for others is missing.
+    /// The process is not root, and the `fusermount` helper is missing.
     #[error("this process is not root, and `fusermount3` is missing: install the package `fuse3`")]
     NoFusermount,
 }

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Runs requests that may block: on the calling thread while that leaves others free, else on one of its own. There are never
-/// more than the kernel has requests under way.
+/// Runs FUSE requests that may block. A request runs on the calling worker thread if that leaves other workers free, or else on a
+/// new thread. The kernel's limit on requests in flight bounds the threads.
 #[derive(Clone)]
 pub(super) struct Waiting {
     under_way: Arc<AtomicUsize>,

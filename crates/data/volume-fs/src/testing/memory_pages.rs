@@ -7,8 +7,8 @@ use bytes::{Bytes, BytesMut};
 use quorate_volume::protocol::{Lsn, PageId};
 use quorate_volume::{Content, PageWrite, Pages, PagesError, Point};
 
-/// Pages in memory. A crash leaves what some prefix of the write batches made, with the prefix ending at a consistency point and
-/// holding all that was synced.
+/// An in-memory volume for tests. A simulated crash keeps a prefix of the write batches, which ends at a consistency point and
+/// includes all synced batches.
 pub struct MemoryPages {
     page_bytes: usize,
     pages_max: u64,
@@ -26,7 +26,7 @@ struct Inner {
     last: u64,
     /// The last write batch that ended at a consistency point.
     point: u64,
-    /// Write batches up to this one survive a crash.
+    /// The number of the last synced write batch. All batches up to it survive a crash.
     synced: u64,
     refusal: Option<PagesError>,
 }

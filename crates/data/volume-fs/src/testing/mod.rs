@@ -1,4 +1,4 @@
-//! For tests, also those of other crates.
+//! Test helpers, which other crates' tests also use.
 
 mod memory_pages;
 

@@ -18,7 +18,7 @@ pub(crate) fn is_installed() -> bool {
     found
 }
 
-/// A command of PostgreSQL, as the user that runs it.
+/// Builds a command for a PostgreSQL program, to run as the unprivileged test user.
 pub(crate) fn command(program: &str) -> Command {
     let mut command = Command::new("setpriv");
     let user = [format!("--reuid={USER}"), format!("--regid={USER}")];
@@ -54,7 +54,7 @@ pub(crate) struct Engine {
 }
 
 impl Engine {
-    /// Starts it and waits until it answers.
+    /// Starts PostgreSQL, and waits until it answers.
     pub(crate) fn start(data: &Path, logs: &Path, settings: &[&str]) -> Engine {
         let port = quorate_base::reserve_loopback_port().unwrap().port();
         let log = logs.join(format!("postgres-{port}.log"));
@@ -110,13 +110,13 @@ impl Engine {
             .to_owned()
     }
 
-    /// Stops it in an orderly way.
+    /// Shuts PostgreSQL down cleanly.
     pub(crate) fn stop(mut self) {
         self.signal(nix::sys::signal::Signal::SIGINT);
         self.process.wait().unwrap();
     }
 
-    /// Kills it as a crash would, and waits until all its processes are gone.
+    /// Kills PostgreSQL to simulate a crash, and waits until all its processes are gone.
     pub(crate) fn kill(mut self) {
         self.signal(nix::sys::signal::Signal::SIGQUIT);
         self.process.wait().unwrap();

@@ -15,7 +15,7 @@ pub(crate) enum Node {
     Link(String),
 }
 
-/// Nodes by the numbers that the file system gave them.
+/// The reference model of a file system: its files, folders and links by inode number.
 #[derive(Clone, Debug)]
 pub(crate) struct Model {
     pub(crate) nodes: HashMap<Id, Node>,
@@ -153,7 +153,7 @@ impl Model {
         Ok(Some(to))
     }
 
-    /// Forgets what has no name and is not among `open`.
+    /// Removes the inodes that have no links and are not in `open`.
     pub(crate) fn reap(&mut self, open: &[Id]) {
         let gone = |id: &Id| *id != ROOT && !open.contains(id) && self.links(*id) == 0;
         let gone: Vec<Id> = self.nodes.keys().copied().filter(gone).collect();

@@ -9,7 +9,7 @@ use quorate_volume_fs::FileSystem;
 use quorate_volume_fs::fuse::{MountOptions, Mounted, mount, supported};
 use quorate_volume_fs::testing::MemoryPages;
 
-/// Says why mounting is not possible here, so that the test can be left out.
+/// Whether FUSE mounts work here. If not, prints the reason, and the test should be skipped.
 pub(crate) fn can_mount() -> bool {
     match supported() {
         Ok(()) => true,
@@ -27,7 +27,7 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// Mounts what the pages hold, having formatted them when they are empty.
+    /// Mounts the file system in these pages. Formats them first if they are empty.
     pub(crate) fn new(pages: MemoryPages) -> Place {
         let folder = tempfile::Builder::new()
             .prefix("quorate-test-volume-fs-")

@@ -15,7 +15,7 @@ use crate::protocol::{Lsn, PageId, SegmentId, without_zeros};
 use crate::store::{Position, StoreError};
 
 impl SegmentHost {
-    /// Appends records. The work before the first await runs in the order in which calls arrive.
+    /// Handles an append RPC. The work before the first await runs in the order in which the RPCs arrive.
     pub(super) fn append(
         self: Arc<Self>,
         to: AppendTo,
@@ -154,7 +154,7 @@ impl SegmentHost {
         Ok(Ok(pages))
     }
 
-    /// Reads pages until one cannot be read.
+    /// Reads a segment's pages in order, and stops at the first failure. Returns the pages read and the error.
     async fn read_some(
         &self,
         cell: &Arc<Cell>,

@@ -12,7 +12,7 @@ use crate::store::{Entry, Position};
 /// How a segment that a layout places on this node is initialized.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Birth {
-    /// The catalog records that the segment was already created.
+    /// The cluster catalog lists the segment as already created, so it should be on this node's disk.
     Made,
     /// The segment starts empty.
     Empty,
@@ -39,11 +39,11 @@ impl SegmentHost {
         segment.volume == layout.volume && group.is_some_and(|group| !is_here(group))
     }
 
-    /// Makes segments as a layout places them here, and removes those that it has replaced. An older layout of a group than
-    /// one seen before changes nothing of that group.
+    /// Creates the segments that a layout places on this node, and removes those that it has replaced. A protection group is left
+    /// unchanged if a newer layout of it was seen.
     ///
-    /// `birth` says how each copy starts. A copy that was created but is missing here has lost its epoch promises, and is only
-    /// reported: an empty one in its place would let a replaced writer go on. A new copy is created on disk and returned. It
+    /// `birth` says how each segment starts. A segment that was created but is missing here has lost its epoch promises, and is
+    /// only reported. An empty one in its place would let a deposed writer go on. A new segment is created on disk and returned. It
     /// serves once the catalog records it and this is called again. A clone that cannot be made yet is skipped.
     ///
     /// # Errors

@@ -26,14 +26,14 @@ pub(super) struct Cell {
     /// Held while the segment's pages or base LSN change: by coalescing, by a rebuild from a peer, or by dropping them for a
     /// sibling's.
     pub(super) rebasing: tokio::sync::Mutex<()>,
-    /// Held while a damaged page is fetched.
+    /// Held while a corrupt page is fetched from a peer to repair it.
     pub(super) mending: tokio::sync::Mutex<()>,
 }
 
 /// A segment's mutable state.
 pub(super) struct CellState {
     pub(super) core: Segment,
-    /// The store position that must be synced before a response reports this state.
+    /// The position in the node's log that must be fsynced before a response may report the segment's state.
     pub(super) handed: Position,
     /// Coalescing is paused until this time, because a peer is copying pages.
     pub(super) pinned_until: Option<Instant>,
@@ -73,7 +73,7 @@ impl Cell {
         })
     }
 
-    /// A segment that was found on disk.
+    /// Builds the in-memory state of a segment that was found on disk at startup.
     pub(super) fn found(found: &FoundSegment) -> Arc<Cell> {
         let state = found.state.as_ref().map(|bytes| read_state(bytes));
         let lost = found
@@ -172,7 +172,7 @@ impl Cell {
 }
 
 impl CellState {
-    /// The protocol core, or an error if the segment has failed.
+    /// The segment's protocol state machine, or an error if the segment has failed.
     pub(super) fn sound(&mut self) -> Result<&mut Segment, SegmentError> {
         match &self.trouble {
             Some(trouble) => Err(SegmentError::Disk(trouble.clone())),

@@ -32,7 +32,7 @@ fn turn_of(segment: &SegmentId) -> u64 {
 }
 
 impl SegmentHost {
-    /// Coalesces records and scrubs pages, forever.
+    /// Runs the endless background loop that applies log records to pages, and scrubs pages for corruption.
     pub fn run_upkeep(self: Arc<Self>) -> Boxed<'static, ()> {
         Box::pin(async move {
             let mut polls = 0_u64;
@@ -61,7 +61,7 @@ impl SegmentHost {
         })
     }
 
-    /// Coalesces all eligible records at once.
+    /// Applies all eligible log records to their pages immediately.
     pub async fn coalesce_now(&self) {
         let _hurry = self.store.hurry();
         for cell in self.cells() {

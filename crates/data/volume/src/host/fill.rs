@@ -60,7 +60,7 @@ impl SegmentHost {
         matches!(status, Ok(Some(status)) if status.pages_copied.is_none() && status.coalesced >= base)
     }
 
-    /// Copies all pages of a peer, which coalesces no further meanwhile.
+    /// Copies all of a peer segment's pages into this segment. The peer pauses coalescing meanwhile.
     async fn copy_all(
         &self,
         cell: &Arc<Cell>,
@@ -139,7 +139,7 @@ impl SegmentHost {
             .call(&place.node, place.address, PULL, &question, CALL_TIMEOUT);
         let answer: Pulled = call.await.map_err(|e| SegmentError::Disk(e.to_string()))?;
         let pulled = answer?;
-        // The peer's VDL may be below `base` if a sibling on its node served the pages.
+        // The peer's durable LSN (VDL) may be below `base` if another segment on the peer's node served the pages.
         if pulled.complete.vdl < base {
             return Err(SegmentError::Behind(pulled.complete.tail));
         }
@@ -177,7 +177,7 @@ impl SegmentHost {
         let cell = self.page_holder(&from.segment)?;
         cell.lock().pin();
         let _hurry = self.store.hurry();
-        // Lock out coalescing: the pages match the base LSN only between its rounds.
+        // Lock out coalescing: while it runs, the pages do not match the segment's base LSN.
         let _rebasing = cell.rebasing.lock().await;
         let (base, complete) = {
             let mut state = cell.lock();

@@ -1,4 +1,4 @@
-//! Making a segment as a copy of another volume's segment on the same node, whose pages it shares.
+//! Creates a segment as a copy-on-write clone of another volume's segment on the same node.
 
 use crate::calls::{HoldAt, Keeps, SegmentError};
 use crate::host::cell::{Cell, disk};
@@ -7,13 +7,13 @@ use crate::layout::Layout;
 use crate::protocol::{Complete, CutHistory, Lsn, Record, Segment, SegmentId, SegmentState};
 use crate::store::{Entry, Following, Position, StoreError};
 
-/// Bytes of records that are put into the log at once.
+/// Maximum bytes of a source segment's records that cloning copies in one append.
 const RECORDS_BYTES_MAX: usize = 4 << 20;
 
 /// The source and LSN from which a segment is cloned.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fork {
-    /// The segment that it is a copy of. It lies on the same node.
+    /// The segment to clone, which is on the same node.
     pub source: SegmentId,
     /// The clone point: a durable LSN (VDL) of the source volume, and the group's last record at or below it.
     pub complete: Complete,
@@ -63,7 +63,7 @@ impl SegmentHost {
         Ok(is_there && self.store.found(segment)?.state.is_some())
     }
 
-    /// Whether another segment of the group was cloned on this node with its pages.
+    /// Whether another segment of the same protection group was cloned on this node, including its pages.
     fn has_forked_sibling(&self, segment: &SegmentId) -> bool {
         self.store.segments().iter().any(|other| {
             let is_sibling = other != segment && *other == segment.sibling(other.copy);
@@ -85,7 +85,7 @@ impl SegmentHost {
             at: Some(fork.complete.vdl),
             keeps: Keeps::Records,
         });
-        // Coalesced pages are shared, and the remaining records are copied.
+        // A clone shares its source's coalesced pages, and copies the remaining log records.
         let is_log_only = !self.has_pages(&fork.source) && self.has_forked_sibling(segment);
         let cell = if is_log_only {
             self.cell(&fork.source)?

@@ -1,4 +1,4 @@
-//! Segments fill their gaps from one another.
+//! Gossip: segments fetch their missing log records from peers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +24,7 @@ const FIRST_TIMEOUT: Duration = Duration::from_millis(500);
 const PULLED_BYTES_MAX: usize = 4 << 20;
 
 impl SegmentHost {
-    /// Has segments that lack records pull them from their peers, for ever.
+    /// Runs the endless gossip loop, in which segments pull their missing log records from peers.
     pub fn run_gossip(self: Arc<Self>) -> Boxed<'static, ()> {
         Box::pin(async move {
             loop {
@@ -46,7 +46,7 @@ impl SegmentHost {
         })
     }
 
-    /// Gets what a segment lacks. It copies pages only if no peer has the records.
+    /// Catches a segment up from its peers. Copies pages only if no peer still has the missing log records.
     async fn pull(self: Arc<Self>, cell: Arc<Cell>) {
         let _pulling = Pulling(&cell);
         loop {
@@ -63,7 +63,7 @@ impl SegmentHost {
                 return;
             }
             if !self.fill(&cell, &sources).await {
-                // Back off, because each call from the writer triggers another attempt.
+                // Back off after a fruitless pull, because each RPC from the volume's writer triggers another attempt.
                 return tokio::time::sleep(POLL_EVERY).await;
             }
         }
@@ -105,7 +105,7 @@ impl SegmentHost {
         in_pages
     }
 
-    /// Stores records pulled from a peer. True if the segment's gapless chain grew.
+    /// Stores log records pulled from a peer. True if the end of the segment's gapless log advanced.
     fn take_pulled(&self, cell: &Cell, pulled: PulledRecords) -> Result<bool, SegmentError> {
         let mut state = cell.lock();
         let before = state.core.scl();
@@ -116,7 +116,7 @@ impl SegmentHost {
         Ok(state.core.scl() > before)
     }
 
-    /// Handles a peer's gossip request: returns the records after its SCL.
+    /// Handles a peer's gossip request: returns the records after the end of the peer's gapless log (its SCL).
     pub(super) async fn give_records(self: Arc<Self>, from: PullFrom) -> Result<Pulled, String> {
         Ok(self.records_for(from).await)
     }
@@ -150,7 +150,7 @@ impl SegmentHost {
     }
 }
 
-/// A guard that clears the segment's pulling flag when dropped.
+/// A guard that, when dropped, marks the segment as no longer fetching records from peers.
 struct Pulling<'a>(&'a Cell);
 
 impl Drop for Pulling<'_> {

@@ -1,4 +1,5 @@
-//! A node's segments: they take records, answer reads, fill their gaps from one another, turn records into pages.
+//! The segments on one node. They store log records, serve page reads, fetch missing records from peers, and apply records to
+//! pages.
 
 mod answer;
 mod arrange;

@@ -1,4 +1,5 @@
-//! Segments that keep only their log, and rely on a sibling's pages. `protocol::decide_pages` has the rule.
+//! Segments that keep only their log, and rely on the pages of another copy on the same node. `protocol::decide_pages` has the
+//! rule.
 
 use std::sync::Arc;
 
@@ -61,7 +62,8 @@ impl SegmentHost {
         }
     }
 
-    /// Drops a segment's pages, and the records that its page-holding sibling has coalesced. The caller holds `Cell::rebasing`.
+    /// Drops a segment's pages, since the segment `page_holder` on this node keeps them. Also drops the records that it has
+    /// coalesced. The caller holds `Cell::rebasing`.
     pub(super) async fn rely_on(
         &self,
         cell: &Arc<Cell>,

@@ -25,7 +25,7 @@ use crate::store::{Entry, FoundSegment, Options, SegmentStore, StoreError};
 /// Why a node cannot hold segments.
 #[derive(Debug, thiserror::Error)]
 pub enum HostError {
-    /// Log or pages cannot be opened.
+    /// The node's log or page store cannot be opened.
     #[error("the segments of this node cannot be opened: {0}")]
     Store(#[from] StoreError),
 }
@@ -45,7 +45,7 @@ pub struct SegmentHost {
 }
 
 impl SegmentHost {
-    /// Opens log and pages in `folder`. Blocks on disks.
+    /// Opens the node's segment log and page store in `folder`. Blocks on disk I/O.
     ///
     /// # Errors
     /// When they cannot be read.
@@ -161,7 +161,7 @@ impl SegmentHost {
         segments.map(|segment| segment.volume).collect()
     }
 
-    /// The segments of a volume that lie here.
+    /// The segments of a volume that are on this node.
     #[must_use]
     pub fn segments(&self, volume: &VolumeId) -> Vec<SegmentId> {
         let cells = self.cells.read().expect("no holder panics");
@@ -169,7 +169,7 @@ impl SegmentHost {
         of_volume.cloned().collect()
     }
 
-    /// The other copies of a segment's group, and where they lie.
+    /// The other copies of a segment's protection group, with their nodes.
     pub(super) fn peers(&self, segment: &SegmentId) -> Vec<(SegmentId, Place)> {
         let layouts = self.layouts.read().expect("no holder panics");
         let layout = layouts.get(&segment.volume);
@@ -181,7 +181,7 @@ impl SegmentHost {
             .collect()
     }
 
-    /// The segments of a volume that were made here and are lost.
+    /// The segments of a volume that were created on this node, but whose data is missing.
     #[must_use]
     pub fn lost(&self, volume: &VolumeId) -> Vec<SegmentId> {
         let lost = self.lost.lock().expect("no holder panics");
@@ -191,7 +191,7 @@ impl SegmentHost {
             .collect()
     }
 
-    /// Whether a segment is here, but takes and serves nothing until it is replaced.
+    /// Whether a segment on this node has failed permanently: it rejects writes and reads until it is replaced.
     #[must_use]
     pub fn is_beyond_repair(&self, segment: &SegmentId) -> bool {
         self.cell(segment)

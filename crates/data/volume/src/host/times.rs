@@ -26,7 +26,7 @@ impl Times {
         if last.is_some_and(|last| vdl <= last.lsn) || vdl == Lsn(0) {
             return;
         }
-        // A clock that was set back does not change the order.
+        // Keep the timestamps ascending even if the clock was set back.
         let at = last.map_or(now, |last| now.max(last.at));
         let mut newest = self.0.iter().rev();
         let apart = match (newest.next(), newest.next()) {
@@ -42,7 +42,7 @@ impl Times {
         }
     }
 
-    /// The timestamps of VDLs above this one.
+    /// The recorded durable LSNs (VDLs) above `lsn`, with their timestamps.
     pub(super) fn above(&self, lsn: Lsn) -> Vec<TimeMark> {
         let from = self.0.partition_point(|time_mark| time_mark.lsn <= lsn);
         self.0.range(from..).copied().collect()

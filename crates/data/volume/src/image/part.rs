@@ -45,10 +45,10 @@ pub struct PartWriter<W> {
 }
 
 impl<W: Write> PartWriter<W> {
-    /// Begins a file.
+    /// Writes the header of a file of pages.
     ///
     /// # Errors
-    /// When it cannot be written.
+    /// When the file cannot be written.
     pub fn new(out: W, page_bytes: u32) -> Result<PartWriter<W>, PartError> {
         let mut part = PartWriter {
             out,
@@ -94,10 +94,10 @@ impl<W: Write> PartWriter<W> {
         self.bytes
     }
 
-    /// Ends the file, and gives it back for whoever syncs it.
+    /// Writes the file's trailer, and returns the underlying writer for the caller to sync.
     ///
     /// # Errors
-    /// When it cannot be written.
+    /// When the file cannot be written.
     pub fn finish(mut self) -> Result<W, PartError> {
         self.add(&END.to_le_bytes())?;
         self.add(&0_u32.to_le_bytes())?;
@@ -119,10 +119,10 @@ pub struct PartReader<R> {
 }
 
 impl<R: Read> PartReader<R> {
-    /// Begins to read.
+    /// Reads the header of a file of pages.
     ///
     /// # Errors
-    /// When it is no file of pages, or one of a later version.
+    /// When the input is not such a file, or has a newer format version.
     pub fn new(from: R) -> Result<PartReader<R>, PartError> {
         let mut part = PartReader {
             from,

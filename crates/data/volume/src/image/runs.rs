@@ -15,7 +15,7 @@ impl PageRuns {
         self.0.iter().map(|(_, count)| count).sum()
     }
 
-    /// The runs of the pages that `other` lacks.
+    /// The page ranges of this set that are not in `other`.
     pub(super) fn without(&self, other: &PageRuns) -> Vec<(PageId, u64)> {
         let mut left = Vec::new();
         for (first, count) in &self.0 {

@@ -22,8 +22,8 @@ pub struct PageSink {
 }
 
 impl PageSink {
-    /// Creates a sink, and discards the pages that an earlier attempt left. `present` is a view of the volume from after it was
-    /// opened.
+    /// Prepares to fill a volume with copied pages, and discards those that an interrupted copy left. `present` is a snapshot of
+    /// the volume, taken after it was opened.
     ///
     /// # Errors
     /// When the volume cannot be read or written.

@@ -15,7 +15,7 @@ const PAGES_AT_ONCE: u64 = 256;
 /// Reads the pages of a volume snapshot (view) sequentially. All calls block.
 pub struct PageSource {
     view: Arc<VolumeView>,
-    /// The unread runs of pages, the next one last.
+    /// The page ranges that remain to be read, in reverse order.
     runs: Vec<(PageId, u64)>,
     pages: u64,
     pages_read: u64,
@@ -25,10 +25,10 @@ pub struct PageSource {
 }
 
 impl PageSource {
-    /// Lists the view's pages, to start a full copy.
+    /// Starts a full copy of a volume snapshot, by listing its pages.
     ///
     /// # Errors
-    /// When the segments of some group do not answer.
+    /// When the segments of some protection group do not answer.
     pub fn new(view: Arc<VolumeView>) -> Result<PageSource, PagesError> {
         let mut runs = Vec::new();
         for group in view.groups() {
@@ -53,7 +53,7 @@ impl PageSource {
     /// Starts an incremental copy: only the pages that may differ from an earlier copy, taken at `since` with the pages `listed`.
     ///
     /// # Errors
-    /// When no segment of a group tells its changes.
+    /// When no segment of some protection group can list its changed pages.
     pub fn changed(
         view: Arc<VolumeView>,
         since: Lsn,
@@ -143,7 +143,7 @@ impl PageSource {
     }
 }
 
-/// The part of a run that lies at `page` or after it.
+/// The part of a contiguous page range from `page` on.
 fn run_from((first, count): (PageId, u64), page: PageId) -> Option<(PageId, u64)> {
     let start = first.max(page);
     let end = first.0 + count;

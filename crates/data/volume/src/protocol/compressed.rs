@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// The longest content. It is above the spans of the largest page.
+/// Maximum uncompressed size. It exceeds the largest encoded change to the largest page.
 const PLAIN_BYTES_MAX: usize = 1 << 20;
 
 /// Compressed bytes: the uncompressed length in four bytes, then one LZ4 block.
@@ -12,19 +12,19 @@ pub struct Compressed(pub(crate) Bytes);
 
 impl Compressed {
     pub(crate) fn of(plain: &[u8]) -> Compressed {
-        // The copy drops the capacity that the compressor reserved for its worst case.
+        // Copy the output, to drop the capacity that the compressor reserved for its worst case.
         Compressed(Bytes::copy_from_slice(&lz4_flex::compress_prepend_size(
             plain,
         )))
     }
 
-    /// The length that the content claims to have.
+    /// The uncompressed length, as the unverified length prefix states it.
     pub(crate) fn plain_bytes(&self) -> usize {
         let length = self.0.first_chunk().copied().map(u32::from_le_bytes);
         length.map_or(usize::MAX, |length| length as usize)
     }
 
-    /// The content; none if the bytes are damaged.
+    /// Decompresses the bytes; none if they are corrupt.
     pub(crate) fn plain(&self) -> Option<Bytes> {
         let length = Some(self.plain_bytes()).filter(|length| *length <= PLAIN_BYTES_MAX)?;
         let mut plain = vec![0; length];

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Lsn, RecordHeader, VolumeEpoch};
 
-/// Where a writer's recovery ended: the truncation range from `at` to `start`, both excluded.
+/// The log truncation made by one writer's recovery: it voids the LSNs between `at` and `start`, both excluded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cut {
     /// The epoch of the writer whose recovery truncated the log.

@@ -44,7 +44,7 @@ number!(
     u32
 );
 number!(
-    /// Raised by each writer that takes a volume over. Records of a lower epoch are refused from then on.
+    /// The fencing epoch, raised by each writer that takes a volume over. Segments then refuse records of a lower epoch.
     VolumeEpoch,
     u64
 );
@@ -71,12 +71,12 @@ pub struct SegmentId {
     pub volume: VolumeId,
     /// The protection group.
     pub group: GroupIndex,
-    /// Which copy. 0 to 5 at first; a segment that takes another one's place gets a number that none had before.
+    /// The copy's number in its protection group. The first copies are 0 to 5, and a replacement gets a number never used before.
     pub copy: u32,
 }
 
 impl SegmentId {
-    /// Another copy of the same group.
+    /// The id of another copy of the same protection group.
     #[must_use]
     pub fn sibling(&self, copy: u32) -> SegmentId {
         SegmentId {

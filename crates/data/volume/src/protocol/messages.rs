@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{CutHistory, Lsn, MembershipEpoch, Record, RecordHeader, VolumeEpoch};
 
-/// The sender of a request to a segment: a writer's epoch and membership epoch.
+/// The epochs that a writer sends with each request to a segment: its own, and that of the protection group's set of copies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Speaker {
     /// The writer's epoch.
@@ -16,9 +16,9 @@ pub struct Speaker {
 /// The durable point that a writer announces to a protection group.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Complete {
-    /// The volume's VDL.
+    /// The volume durable LSN (VDL).
     pub vdl: Lsn,
-    /// The group's last record at or below `vdl`.
+    /// The protection group's last record at or below `vdl`.
     pub tail: Lsn,
 }
 
@@ -26,15 +26,16 @@ pub struct Complete {
 /// segment's progress.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Append {
-    /// The sending writer.
+    /// The epochs of the writer that sends the request.
     pub speaker: Speaker,
-    /// The writer's VDL, and the group's last record at or below it.
+    /// The writer's durable LSN (VDL), and the protection group's last record at or below it.
     pub complete: Complete,
-    /// In the order of their LSNs.
+    /// The log records to append, in LSN order.
     pub records: Vec<Record>,
 }
 
-/// A segment's reply to being sealed: it rejects lower epochs from here on, and reports its records and state.
+/// A segment's reply to being fenced (sealed) by a new writer: it rejects lower epochs from here on, and reports its records and
+/// state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sealed {
     /// The segment complete LSN: the end of the segment's gapless chain of records.
@@ -50,7 +51,7 @@ pub struct Sealed {
 /// A request that a segment adopt a new writer's log truncations. It also gives the end of the group's log after them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Adopt {
-    /// The writer that sends the history.
+    /// The epochs of the writer that sends its log truncations.
     pub speaker: Speaker,
     /// All log truncations, ending with the sending writer's own.
     pub history: CutHistory,
@@ -59,12 +60,12 @@ pub struct Adopt {
     pub tail: Lsn,
 }
 
-/// A gossip request for the records after the end of the requester's gapless chain.
+/// A segment's gossip request for the log records after the end of its gapless log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pull {
     /// The epoch of the latest log truncation that the requester knows.
     pub history: VolumeEpoch,
-    /// The end of the requester's gapless chain of records.
+    /// The end of the requesting segment's gapless log (its SCL).
     pub scl: Lsn,
 }
 
@@ -74,7 +75,7 @@ pub enum Refusal {
     /// The segment has promised to reject writers below this epoch.
     #[error("another writer has epoch {0}")]
     Epoch(VolumeEpoch),
-    /// The group's membership has changed.
+    /// The protection group's set of copies has changed since the sender learned it.
     #[error("the group's membership is at {0}")]
     Membership(MembershipEpoch),
     /// The segment must first adopt the writer's history of log truncations.

@@ -20,7 +20,7 @@ use super::{CutHistory, GroupIndex, GroupSizes, Lsn, Membership, RecordHeader, V
 /// A request that recovery needs to send to a segment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Wanted {
-    /// Asks the segment to promise the new epoch.
+    /// Asks the segment to promise to reject writers below the new epoch.
     Seal(Speaker),
     /// Asks the segment to adopt the log truncation history, and to report the end of its gapless log (SCL).
     Adopt(Adopt),
@@ -60,14 +60,14 @@ pub struct Opening {
     epoch: VolumeEpoch,
     sizes: GroupSizes,
     groups: BTreeMap<GroupIndex, Group>,
-    /// The truncation history including this recovery's own truncation, once that is decided.
+    /// All log truncations of the volume, including the one that this recovery makes; none until its LSN is decided.
     decided: Option<CutHistory>,
 }
 
-/// The volume's state according to a read quorum of each group, found without taking it over.
+/// A volume's durable state, derived from a read quorum of each protection group without fencing the writer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
-    /// The log truncation history with the highest epoch.
+    /// The newest list of log truncations that any segment reported: the one with the highest epoch.
     pub history: CutHistory,
     /// The durable LSN: the last consistency point before the first missing record.
     pub vdl: Lsn,

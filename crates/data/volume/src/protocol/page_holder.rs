@@ -7,34 +7,34 @@
 
 use super::Lsn;
 
-/// A healthy segment of the group on this node.
+/// A healthy segment of one protection group on this node, and so a candidate for keeping the pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sibling {
-    /// Its number in the group.
+    /// The segment's copy number in its protection group.
     pub copy: u32,
     /// The LSN up to which the segment's records are coalesced into pages.
     pub base: Lsn,
-    /// The state of its pages.
+    /// Whether the segment has its pages, is copying them, or keeps only its log.
     pub pages: PagesState,
 }
 
-/// Whether a segment has pages. Earlier variants are preferred as the node's page holder.
+/// Whether a segment has pages. Earlier variants are preferred when choosing the one segment of a node that keeps pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PagesState {
     /// The segment has all pages, up to its base LSN.
     Whole,
     /// The segment is copying pages from a peer.
     Filling,
-    /// It has only its log.
+    /// The segment keeps only its log, and no pages.
     Absent,
 }
 
 /// A segment's next action on its pages: build them, fetch them, or leave them to another segment on its node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PagesDuty {
-    /// Turn its records into its own pages.
+    /// The segment applies its log records to its own pages.
     Coalesce,
-    /// Keep no pages, and drop the records that this sibling has already coalesced into its pages.
+    /// The segment keeps no pages. It drops the records that this other segment on its node has already applied to pages.
     RelyOn(Sibling),
     /// Copy pages from a peer: no segment of this node has any.
     Fetch,

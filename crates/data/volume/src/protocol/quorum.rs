@@ -27,7 +27,7 @@ const _: () = assert!(WRITE_QUORUM * 2 > COPIES, "two writes meet");
 /// The copies of a protection group that count towards its quorums.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
-    /// Raised by each change.
+    /// The version of the set of copies, raised by each change to it.
     pub epoch: MembershipEpoch,
     /// One set of six copies; two while a copy is being replaced, the established one first.
     pub sets: Vec<BTreeSet<u32>>,
@@ -43,7 +43,7 @@ impl Membership {
         }
     }
 
-    /// Every copy in either membership set.
+    /// Every copy of the protection group, including both the old and the new one during a replacement.
     #[must_use]
     pub fn copies(&self) -> BTreeSet<u32> {
         self.sets.iter().flatten().copied().collect()
@@ -71,7 +71,7 @@ impl Membership {
             .is_some_and(|set| set.intersection(copies).count() >= READ_QUORUM)
     }
 
-    /// The highest LSN that a write quorum has reached; copies that are not named have reached nothing.
+    /// The highest LSN that a write quorum of copies has reached. Copies missing from `reached` count as LSN 0.
     #[must_use]
     pub fn reached_by_write_quorum(&self, reached: &BTreeMap<u32, Lsn>) -> Lsn {
         let of_set = |set: &BTreeSet<u32>| {
@@ -172,7 +172,7 @@ mod tests {
             Lsn(6)
         );
         let both = m.doubled(0, 6).unwrap();
-        // The new copy has nothing: without the old one only three have reached 6.
+        // The replacement copy has no records. Without the copy that it replaces, only three have any, which is no write quorum.
         assert_eq!(
             both.reached_by_write_quorum(&reached(&[9, 8, 7, 6])),
             Lsn(0)

@@ -1,4 +1,4 @@
-//! One record of the log: what happens to one page.
+//! A log record: one change to one page.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ const COMPRESSED_FROM_BYTES: usize = 128;
 pub struct Record {
     /// The record's position in the log.
     pub header: RecordHeader,
-    /// The page that it changes. It names the protection group, too.
+    /// The page that the record changes, which also determines its protection group.
     pub page: PageId,
     /// The change to the page.
     pub change: Change,
@@ -24,11 +24,11 @@ pub struct Record {
 pub struct RecordHeader {
     /// The record's LSN.
     pub lsn: Lsn,
-    /// The record before it in its protection group; 0 for the first one.
+    /// The LSN of the previous record in the same protection group; 0 for the group's first record.
     pub previous: Lsn,
-    /// The epoch of the writer that made it.
+    /// The epoch of the writer that created the record.
     pub epoch: VolumeEpoch,
-    /// Whether recovery may end with it.
+    /// Whether the record is a consistency point, at which crash recovery may end the log.
     pub consistency_point: bool,
 }
 
@@ -37,7 +37,7 @@ pub struct RecordHeader {
 pub enum Change {
     /// No change to the page: the record only marks a consistency point.
     Mark,
-    /// Replaces some bytes.
+    /// Overwrites some byte ranges of the page.
     Spans(Vec<Span>),
     /// Replaces the whole page: these bytes, and zeros up to the page's end.
     Image(Bytes),
@@ -49,10 +49,10 @@ pub enum Change {
     CompressedSpans(Compressed),
 }
 
-/// Some bytes of a page.
+/// One changed byte range of a page.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
-    /// Where they begin, from the beginning of the page.
+    /// The byte range's offset in the page.
     pub offset: u32,
     /// The bytes.
     pub bytes: Bytes,
@@ -101,7 +101,7 @@ impl Change {
         }
     }
 
-    /// Whether the result does not depend on what the page held.
+    /// Whether the change overwrites the whole page, so that applying it needs no previous content.
     pub(crate) fn replaces_page(&self) -> bool {
         matches!(
             self,

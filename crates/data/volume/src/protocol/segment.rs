@@ -20,7 +20,7 @@ use super::{CutHistory, Lsn, MembershipEpoch, RecordHeader, VolumeEpoch};
 /// A segment's persistent state, besides its records.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SegmentState {
-    /// No record of a lower epoch is taken.
+    /// The highest writer epoch promised. The segment rejects records of lower epochs.
     pub promised: VolumeEpoch,
     /// The log truncations of past recoveries.
     pub history: CutHistory,
@@ -31,13 +31,13 @@ pub struct SegmentState {
     pub complete: Complete,
 }
 
-/// The changes that must be persisted before the response is sent.
+/// The changes that a segment must persist before it responds to a request.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Stored {
     /// Whether `Segment::state` has changed.
     pub state: bool,
-    /// Log truncations to apply: drop the stored records above each LSN whose epoch is lower. A later history may make some valid
-    /// again.
+    /// Log truncations to apply. For each pair, drop the stored records above the LSN whose epoch is lower. A later recovery may
+    /// make some valid again.
     pub discard: Vec<(Lsn, VolumeEpoch)>,
     /// The indices of the message's records that must be stored.
     pub records: Vec<usize>,
@@ -57,8 +57,8 @@ pub struct Segment {
 }
 
 impl Segment {
-    /// Restores a segment from disk: the state last written, the LSN up to which pages have everything, and the headers above it.
-    /// Headers below it, or void, are left out: a store may be behind with dropping them.
+    /// Restores a segment from its persisted state, the LSN `base` up to which its pages are current, and its record headers.
+    /// Ignores headers that are below `base` or truncated, since the store may not have dropped them yet.
     #[must_use]
     pub fn found(
         state: SegmentState,
@@ -85,7 +85,7 @@ impl Segment {
         &self.state
     }
 
-    /// The SCL: the end of the segment's gapless chain of records.
+    /// The segment complete LSN (SCL): the end of the segment's gapless log.
     #[must_use]
     pub fn scl(&self) -> Lsn {
         self.scl
@@ -110,10 +110,10 @@ impl Segment {
         self.scl >= need
     }
 
-    /// Takes records of the writer.
+    /// Accepts log records from the volume's writer.
     ///
     /// # Errors
-    /// When the sender is not the writer whose truncation history the segment has adopted, or has an older membership epoch.
+    /// When the sender is not the writer whose log truncations the segment has adopted, or has an older membership epoch.
     pub fn append(&mut self, message: &Append) -> Result<Stored, Refusal> {
         self.listen(message.speaker)?;
         if self.state.history.epoch() != message.speaker.epoch {
@@ -139,7 +139,7 @@ impl Segment {
         Ok((self.has(), stored))
     }
 
-    /// Reports the segment's records and state as `seal` does, without the promise.
+    /// Reports the segment's records and state as `seal` does, but without fencing older writers.
     ///
     /// # Errors
     /// When the requester has an older membership epoch.
@@ -299,7 +299,7 @@ impl Segment {
             stored.discard.extend(new.map(|cut| (cut.at, cut.epoch)));
             self.relink();
         }
-        // Records known under the older truncation history may have been truncated.
+        // Records that the segment learned of before this newer list of log truncations may have been truncated.
         let last = self.held.keys().next_back().copied();
         self.tail = self.state.complete.tail.max(last.unwrap_or_default());
     }
@@ -311,7 +311,8 @@ impl Segment {
         self.tail = self.tail.max(complete.tail);
     }
 
-    /// Adds a record. False if it is a duplicate, void, or otherwise not needed.
+    /// Adds a log record's header to the segment. False if the record is a duplicate, was truncated by a recovery, or is otherwise
+    /// not needed.
     fn take(&mut self, header: RecordHeader) -> bool {
         let is_new = header.lsn > self.base && !self.held.contains_key(&header.lsn);
         if !is_new || self.state.history.is_void(&header) {
@@ -336,7 +337,7 @@ impl Segment {
         }
     }
 
-    /// Recomputes the gapless chain of records and its end.
+    /// Follows the records' back-links to recompute the end of the segment's gapless log.
     fn relink(&mut self) {
         self.scl = self.base;
         self.beyond = self

@@ -7,23 +7,23 @@ use std::ops::Range;
 
 use super::{GroupIndex, PageId};
 
-/// A volume has this many groups of its first size before it gets larger ones.
+/// A volume's first protection groups, up to this number, have the initial size. Later groups are larger.
 pub const EVEN_GROUPS: u32 = 64;
 /// Beyond the first `EVEN_GROUPS`, the size of protection groups doubles after every this many groups.
 const GROUPS_OF_A_SIZE: u64 = 32;
 /// How often the size of protection groups may double. It is capped because a segment is repaired as a whole.
 const DOUBLINGS_MAX: u32 = 6;
 
-/// The sizes of a volume's groups.
+/// The sizes of a volume's protection groups, in pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GroupSizes {
-    /// Pages of each of the first groups.
+    /// The number of pages in a protection group of the initial size.
     pub pages: u64,
-    /// The first larger group. It is set when that group is added, so no page ever changes its group.
+    /// The first protection group above the initial size. It is set when that group is added, so no page ever changes its group.
     pub larger_from: Option<GroupIndex>,
 }
 
-/// Consecutive groups of one size.
+/// A series of consecutive protection groups that have the same size.
 struct Tier {
     first_group: u64,
     first_page: u64,
@@ -31,7 +31,7 @@ struct Tier {
 }
 
 impl GroupSizes {
-    /// Groups of one size.
+    /// Gives every protection group the same number of pages.
     #[must_use]
     pub fn even(pages: u64) -> GroupSizes {
         GroupSizes {
@@ -40,7 +40,7 @@ impl GroupSizes {
         }
     }
 
-    /// The group that holds a page.
+    /// The protection group that holds a page.
     #[must_use]
     pub fn group_of(self, page: PageId) -> GroupIndex {
         let tier = self.last_tier(|tier| tier.first_page <= page.0);
@@ -48,7 +48,7 @@ impl GroupSizes {
         GroupIndex(u32::try_from(index).unwrap_or(u32::MAX))
     }
 
-    /// The pages that a group holds.
+    /// The range of pages that a protection group holds.
     #[must_use]
     pub fn pages_of(self, group: GroupIndex) -> Range<u64> {
         let group = u64::from(group.0);
@@ -108,7 +108,7 @@ mod tests {
         }
     }
 
-    /// Stored volumes depend on these numbers.
+    /// Existing volumes on disk depend on these protection group sizes.
     #[test]
     fn the_sizes_are_those_of_format_2() {
         let sizes = GroupSizes {

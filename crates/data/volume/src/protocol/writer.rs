@@ -20,7 +20,7 @@ pub const LSN_ALLOCATION_LIMIT: u64 = 1_000_000;
 #[derive(Debug, Clone)]
 struct Group {
     membership: Membership,
-    /// The last LSN allocated in this group.
+    /// The last LSN allocated to a record of this protection group.
     last: Lsn,
     /// The end of each copy's gapless chain of records (its SCL).
     reached: BTreeMap<u32, Lsn>,
@@ -47,17 +47,17 @@ pub struct Writer {
     incomplete: VecDeque<(Lsn, GroupIndex, bool)>,
     /// The number of records that have reached a quorum (VCL), but follow the last durable consistency point (VDL).
     between: usize,
-    /// The last record, when it is no consistency point.
+    /// The LSN of the last log record, if that is not a consistency point.
     open: Option<Lsn>,
 }
 
-/// Why a record gets no LSN.
+/// Why the writer cannot allocate an LSN for a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NoLsn {
     /// Too many records wait to become durable.
     #[error("{LSN_ALLOCATION_LIMIT} records are waiting to become durable")]
     TooFarAhead,
-    /// The group has no segments.
+    /// The page's protection group has no segments yet.
     #[error("protection group {0} has no segments")]
     NoGroup(GroupIndex),
 }
@@ -108,7 +108,7 @@ impl Writer {
         }
     }
 
-    /// Its epoch.
+    /// The writer's fencing epoch.
     #[must_use]
     pub fn epoch(&self) -> VolumeEpoch {
         self.epoch
@@ -139,13 +139,13 @@ impl Writer {
         self.last
     }
 
-    /// The LSN that is handed out next.
+    /// The next LSN to be allocated.
     #[must_use]
     pub fn next(&self) -> Lsn {
         self.next
     }
 
-    /// The group that holds a page.
+    /// The protection group that holds a page.
     #[must_use]
     pub fn group_of(&self, page: PageId) -> GroupIndex {
         self.sizes.group_of(page)
@@ -273,13 +273,13 @@ impl Writer {
         })
     }
 
-    /// A group's membership.
+    /// A protection group's set of copies that count towards quorums.
     #[must_use]
     pub fn membership(&self, index: GroupIndex) -> Option<&Membership> {
         Some(&self.groups.get(&index)?.membership)
     }
 
-    /// The groups.
+    /// The indexes of the volume's protection groups.
     pub fn groups(&self) -> impl Iterator<Item = GroupIndex> {
         self.groups.keys().copied()
     }
@@ -325,8 +325,8 @@ impl Writer {
             let every = second
                 .difference(&group.membership.sets[0])
                 .all(|new| group.reached.get(new).is_some_and(|lsn| *lsn >= group.tail));
-            // Records that reached quorum before the membership change may be only at the old set's write quorum, even above the
-            // group's last durable record.
+            // Records that reached quorum before the replacement began may be on a write quorum of the old set of copies only. That
+            // includes records above the group's last durable one.
             every && settled.reached_by_write_quorum(&group.reached) >= group.complete
         })
     }

@@ -28,7 +28,7 @@ const RECORD: u8 = 1;
 const TIME_MARK: u8 = 2;
 /// Maximum size of an encoded record. The worst case changes every second byte of the largest page, at nine bytes for each span.
 const RECORD_BYTES_MAX: u32 = 1 << 20;
-/// Longest name of a volume.
+/// Maximum length of a volume's id, in bytes.
 const VOLUME_BYTES_MAX: u32 = 1 << 10;
 
 /// Why an archived redo log file cannot be read or written.
@@ -54,9 +54,9 @@ pub struct RedoHeader {
     pub page_bytes: u32,
     /// Pages of a protection group.
     pub pages_per_group: u64,
-    /// Its number among the files that were written one after the other.
+    /// The file's sequence number in the archived log.
     pub number: u64,
-    /// The file has what follows this LSN.
+    /// The file holds the log records after this LSN.
     pub after: Lsn,
     /// Whether records stay compressed. Otherwise the file has version 1, which older nodes read.
     pub compresses: bool,
@@ -67,7 +67,7 @@ pub struct RedoHeader {
 pub enum RedoEntry {
     /// The next record of the log.
     Record(Record),
-    /// The time at which all preceding records were complete.
+    /// A timestamp by which all preceding records of the log were durable.
     TimeMark(TimeMark),
 }
 
@@ -83,10 +83,10 @@ pub struct RedoWriter<W> {
 }
 
 impl<W: Write> RedoWriter<W> {
-    /// Begins a file.
+    /// Writes the header of an archived redo log file.
     ///
     /// # Errors
-    /// When it cannot be written.
+    /// When the file cannot be written.
     pub fn new(out: W, header: &RedoHeader) -> Result<RedoWriter<W>, RedoError> {
         let mut file = RedoWriter {
             out,
@@ -121,7 +121,7 @@ impl<W: Write> RedoWriter<W> {
         Ok(self.out.write_all(bytes)?)
     }
 
-    /// Adds what comes next in the log.
+    /// Appends the log's next record or timestamp to the file.
     ///
     /// # Errors
     /// When the file cannot be written.
@@ -156,13 +156,13 @@ impl<W: Write> RedoWriter<W> {
         Ok(())
     }
 
-    /// Bytes so far.
+    /// The number of bytes written to the file so far.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// Records so far.
+    /// The number of log records written to the file so far.
     #[must_use]
     pub fn records(&self) -> u64 {
         self.records
@@ -175,10 +175,10 @@ impl<W: Write> RedoWriter<W> {
             .filter(|time_mark| time_mark.lsn == self.last)
     }
 
-    /// Ends the file, and gives it back for whoever syncs it.
+    /// Writes the file's trailer, and returns the underlying writer for the caller to sync.
     ///
     /// # Errors
-    /// When it cannot be written.
+    /// When the file cannot be written.
     pub fn finish(mut self) -> Result<W, RedoError> {
         let end = self.end().expect("a file ends with a time mark");
         self.add(&[END])?;
@@ -209,10 +209,10 @@ pub struct RedoReader<R> {
 }
 
 impl<R: Read> RedoReader<R> {
-    /// Begins to read.
+    /// Reads the header of an archived redo log file.
     ///
     /// # Errors
-    /// When it is no file of a log, or one of a later version.
+    /// When the input is not such a file, or has a newer format version.
     pub fn new(from: R) -> Result<RedoReader<R>, RedoError> {
         let mut file = RedoReader {
             from,

@@ -1,4 +1,4 @@
-//! Reads a volume's log from its segments, beside the writer.
+//! Reads a volume's log directly from its segments, while the writer keeps running.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum bytes of log records that one read of the redo log returns.
 const GIVEN_BYTES_MAX: usize = 4 << 20;
 
-/// Why the log cannot be read on.
+/// Why reading a volume's log cannot continue.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// The next records were coalesced into pages, and no segment has them any more.
@@ -41,14 +41,14 @@ pub struct RedoSource {
 struct Holder {
     segment: SegmentId,
     place: Place,
-    /// The group's last record that is complete.
+    /// The protection group's last durable record.
     tail: Lsn,
 }
 
 /// The log's durable point, as the segments report it.
 #[derive(Debug, Clone)]
 pub struct Complete {
-    /// A VDL.
+    /// The volume durable LSN (VDL).
     pub vdl: Lsn,
     /// An upper bound on the LSNs acknowledged before the segments were asked; none when three segments of some group did not
     /// answer.
@@ -70,7 +70,7 @@ impl RedoSource {
         self.finder.layout = layout;
     }
 
-    /// Has segments keep the records above an LSN, for a minute from each call on.
+    /// Makes the segments retain the log records above an LSN. The retention expires a minute after the last call.
     pub async fn hold(&self, after: Lsn) {
         let finder = &self.finder;
         finder
@@ -188,9 +188,9 @@ pub struct RedoReading<'a> {
     walk: Walk,
     /// The last record received from each group.
     asked: BTreeMap<GroupIndex, Lsn>,
-    /// Which of a group's up-to-date segments is queried first.
+    /// The index of the segment to read from first, among a protection group's up-to-date segments.
     turn: usize,
-    /// The pending timestamps, the next one last.
+    /// The LSN timestamps that are not yet returned to the log's reader, in reverse order.
     time_marks: Vec<TimeMark>,
 }
 
@@ -228,7 +228,7 @@ impl RedoReading<'_> {
         Ok(entries)
     }
 
-    /// Fetches more records for each group that has none buffered. If none arrive, starts over for all groups with other
+    /// Fetches more records for each protection group that has none buffered. If none arrive, starts over for all groups with other
     /// segments.
     async fn ask(&mut self) -> Result<(), ReadError> {
         let mut came = false;

@@ -79,7 +79,7 @@ impl Walk {
         self.ahead.clear();
     }
 
-    /// The next record.
+    /// Advances the merge of the protection groups' logs by one record, in LSN order.
     pub(super) fn step(&mut self) -> Step {
         if self.at >= self.to {
             return Step::End;
@@ -153,7 +153,7 @@ mod tests {
     #[test]
     fn void_records_are_left_out_and_cuts_are_stepped_over() {
         let mut walk = Walk::new(Lsn(48), Lsn(152));
-        // From a segment that has not heard of the recovery, then from one that has.
+        // The records come first from a segment that missed the recovery's log truncation, then from a segment that applied it.
         walk.offer(GroupIndex(0), records(&[(49, 1), (51, 1), (52, 1)]));
         walk.learn(&history(&[(1, 0, 1), (3, 50, 151)]));
         assert_eq!(walked(&mut walk).0, [49]);

@@ -1,4 +1,4 @@
-//! Adding to the log.
+//! Appends entries to the segment store's log.
 
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError};
@@ -14,7 +14,7 @@ use super::options::QUEUE_BYTES_MAX;
 use super::segment::{Index, Segment, Slot};
 use super::segment_store::{Registry, SegmentStore};
 
-/// Bytes that a page can have.
+/// The largest allowed page size, in bytes.
 const PAGE_BYTES_MAX: u32 = 1 << 20;
 
 impl SegmentStore {
@@ -195,7 +195,7 @@ fn check(registry: &Registry, entries: &[Entry]) -> Result<(), StoreError> {
 fn check_record(record: &Record, page_bytes: u32) -> Result<(), StoreError> {
     let page_bytes = page_bytes as usize;
     let fits = match &record.change {
-        // Compressed spans are checked when they are applied, so that commits do not pay for it.
+        // Compressed changes are validated only when they are applied to pages, so that commits do not pay for decompression.
         Change::Mark | Change::Discard | Change::CompressedSpans(_) => true,
         Change::CompressedImage(bytes) => bytes.plain_bytes() <= page_bytes,
         Change::Image(bytes) => bytes.len() <= page_bytes,

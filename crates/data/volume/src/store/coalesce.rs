@@ -13,14 +13,14 @@ use super::page_store::{Batch, Meta, SupersededKey, with_zeros};
 use super::segment::{Segment, Slot};
 use super::segment_store::SegmentStore;
 
-/// Pages that one batch of the database changes, at most; and bytes of their records' frames. Pages count, and not records,
-/// because each batch ends with a sync, and many commits change the same page of the engine's log.
+/// Maximum pages that one coalescing batch changes; the next constant limits the bytes of their records. The limit counts pages,
+/// not records: each batch ends with a sync, and many commits change the same page of the engine's log.
 const CHUNK_PAGES_MAX: usize = 1_024;
 const CHUNK_BYTES_MAX: usize = 4 << 20;
 /// Maximum pages in a coalescing batch while commits have priority. It is smaller, because a batch cannot pause midway.
 const YIELDING_PAGES_MAX: usize = 128;
 
-/// Old versions that are removed with one batch, at most.
+/// Maximum obsolete page versions removed in one batch.
 const REMOVED_ROWS_MAX: usize = 128;
 
 /// A batch of page changes for one segment, with the bytes that it adds and removes.
@@ -60,7 +60,7 @@ impl SegmentStore {
     ) -> Result<Lsn, StoreError> {
         let _one = segment.pages();
         let (target, kept) = {
-            // Hold the log queue's lock, so that no discard is between its validation and its effect.
+            // Hold the log queue's lock, so that coalescing cannot start between the validation of a log truncation and its effect.
             let _queue = self.log().queue();
             let mut index = segment.index();
             if !index.has_pages() {
@@ -72,7 +72,7 @@ impl SegmentStore {
             (target, index.kept())
         };
         let mut pace = self.pace();
-        // Remove obsolete versions first: a page that becomes zeros gets no row, so a leftover version would show through.
+        // Remove obsolete page versions first: an all-zero page gets no index row, so reads would find a leftover older version.
         self.sweep(segment, &kept, &mut pace)?;
         while self.coalesce_chunk(segment, target, &kept, &mut pace)? {}
         Ok(segment.index().coalesced_to)
@@ -126,7 +126,7 @@ impl SegmentStore {
         let found = store.newest_in(&layers, page, Lsn(u64::MAX));
         let found = self.log().progress.sound(found)?;
         let base = found.as_ref().map_or(Lsn(0), |found| found.version.lsn);
-        // A version shared with another segment is neither removed nor superseded.
+        // A page version that is shared with a cloned segment is neither removed nor marked as superseded.
         let own = found.as_ref().filter(|found| found.is_own);
         let mut before = own.map(|found| (found.version.lsn, found.version.len));
         let records = &records[records.partition_point(|record| record.header.lsn <= base)..];
@@ -189,7 +189,8 @@ impl SegmentStore {
         Ok(Some((lsn, len)))
     }
 
-    /// Removes the page versions that nobody can read any more. A read view may keep many for days, and these are passed over.
+    /// Removes the page versions that nobody can read any more. Skips those that a snapshot retains, which may be many and stay for
+    /// days.
     fn sweep(
         &self,
         segment: &Arc<Segment>,

@@ -20,7 +20,7 @@ use crate::protocol::{
 
 use super::entry::Damage;
 
-/// Version 2 adds compressed records, and version 3 encrypted ones. Older files are read unchanged.
+/// The log file format version. Version 2 adds compressed records, and version 3 encrypted ones. Older files are read unchanged.
 pub(super) const FILE_VERSION: u32 = 3;
 pub(super) const FILE_HEADER_BYTES: usize = 64;
 pub(super) const BATCH_HEADER_BYTES: usize = 20;
@@ -63,7 +63,7 @@ impl FileHeader {
     }
 }
 
-/// Fills in the header of a batch that starts at `position`; its first bytes are left free for it.
+/// Fills in the header of a log batch that starts at `position`. The buffer's first bytes must be reserved for that header.
 pub(super) fn finish_batch(batch: &mut [u8], position: u64) {
     let body = u32::try_from(batch.len() - BATCH_HEADER_BYTES).expect("the queue is bounded");
     let mut head = &mut batch[..BATCH_HEADER_BYTES - 4];
@@ -74,7 +74,7 @@ pub(super) fn finish_batch(batch: &mut [u8], position: u64) {
     batch[BATCH_HEADER_BYTES - 4..BATCH_HEADER_BYTES].copy_from_slice(&crc.to_le_bytes());
 }
 
-/// Bytes of the body of the batch that stands at `position`, when its header is intact.
+/// Parses the header of the log batch at `position`, and returns its body's length; none if the header is corrupt.
 pub(super) fn open_batch(bytes: &[u8], position: u64) -> Option<usize> {
     let mut head = bytes.get(..BATCH_HEADER_BYTES)?;
     let crc = crc32fast::hash(&head[..BATCH_HEADER_BYTES - 4]);
@@ -138,7 +138,7 @@ pub(super) fn push_frame(
     u32::try_from(out.len() - from).expect("the queue is bounded")
 }
 
-/// A frame as it was read.
+/// A decoded log frame.
 #[derive(Debug, Clone)]
 pub(super) struct Frame {
     pub(super) number: u32,
@@ -149,7 +149,7 @@ pub(super) struct Frame {
     pub(super) payload: Option<Bytes>,
 }
 
-/// The frame that `bytes` begins with; none when its header is damaged or it is cut off.
+/// Decodes the log frame at the start of `bytes`; none if its header is corrupt or it is truncated.
 pub(super) fn open_frame(bytes: &Bytes) -> Option<Frame> {
     let mut head = bytes.get(..FRAME_HEADER_BYTES)?;
     let sound = crc32fast::hash(&head[..16]) == (&head[16..]).get_u32_le();

@@ -156,7 +156,7 @@ impl SegmentStore {
             let part = self.collect_pages(&segment, &layers, from, bytes_max)?;
             Ok(is_unmoved(&segment, &layers).then_some(part))
         })?;
-        // A segment whose pages are being removed must not pass for complete.
+        // Fail while the segment's pages are being removed: the peer would mistake the remaining ones for a complete copy.
         check_age(&segment, Lsn(UNREADABLE.0 - 1))?;
         Ok(part)
     }
@@ -247,7 +247,8 @@ impl SegmentStore {
         };
         self.commit(self.page_batch(&segment), lsn, UNREADABLE)?;
         if !is_linked {
-            // Persist the new base at once: the segment will report an LSN that its own log could not restore after a crash.
+            // Persist the new coalesced LSN at once: the segment will report an LSN that its own log could not restore after a
+            // crash.
             self.log().progress.sound(self.inner.pages.persist())?;
         }
         let mut index = segment.index();

@@ -14,8 +14,7 @@ pub enum Entry {
         /// Bytes of its pages.
         page_bytes: u32,
     },
-    /// A record of the segment. It takes the place of one with the same LSN; at or below the LSN that is coalesced it is
-    /// passed over.
+    /// A log record of a segment. It replaces any record with the same LSN, and is ignored at or below the segment's coalesced LSN.
     Record {
         /// The segment's id.
         segment: SegmentId,
@@ -26,7 +25,7 @@ pub enum Entry {
     State {
         /// The segment's id.
         segment: SegmentId,
-        /// Opaque to the store.
+        /// The encoded protocol state, which the store does not interpret.
         bytes: Bytes,
     },
     /// Log truncation: invalidates the previously appended records with an LSN above `above` and an epoch below `below_epoch`.
@@ -56,15 +55,15 @@ pub struct FoundSegment {
     pub segment: SegmentId,
     /// Bytes of its pages.
     pub page_bytes: u32,
-    /// The last state that was appended.
+    /// The segment's most recently stored protocol state, encoded.
     pub state: Option<Bytes>,
     /// The LSN up to which the pages are current, by coalescing or by a rebuild. The next record's `previous` equals it.
     pub coalesced_to: Lsn,
     /// The lowest LSN that can be read.
     pub oldest: Lsn,
-    /// The records above `coalesced_to`, by LSN. There may be holes between them.
+    /// The headers of the records above `coalesced_to`, in LSN order. There may be gaps between them.
     pub headers: Vec<RecordHeader>,
-    /// The data lost to checksum failures. Reported at each start until a state is appended.
+    /// The segment's data loss from checksum failures. It is reported at each start, until a new protocol state is stored.
     pub damage: Option<Damage>,
 }
 
@@ -75,18 +74,18 @@ pub struct Damage {
     pub sound_to: Lsn,
     /// A [`Entry::Discard`] may be among what was lost: the surviving records may include truncated ones.
     pub discards_lost: bool,
-    /// The state may be older than the last one that was synced, or missing.
+    /// Whether the segment's protocol state may be missing, or older than the last one synced.
     pub state_lost: bool,
 }
 
 /// How many bytes a segment takes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Usage {
-    /// Records in the log that are not coalesced.
+    /// Bytes of the log records that are not yet applied to pages.
     pub waiting_bytes: u64,
-    /// Records that are coalesced and still in the log.
+    /// Bytes of the records that are applied to pages, but still in the log.
     pub kept_bytes: u64,
-    /// Pages, before compression; old versions included.
+    /// Uncompressed bytes of the stored pages, including old versions.
     pub page_bytes: u64,
 }
 
@@ -95,18 +94,18 @@ pub struct Usage {
 pub struct Extent {
     /// The lowest LSN that can be read.
     pub oldest: Lsn,
-    /// All records above this are in the log.
+    /// The log still has all of the segment's records above this LSN.
     pub records_above: Lsn,
     /// The LSN up to which the pages are current, by coalescing or by a rebuild from a peer.
     pub coalesced_to: Lsn,
-    /// The highest record that was appended, whether or not those below it are there.
+    /// The highest LSN appended, even if there are gaps below it.
     pub last: Lsn,
 }
 
 /// The result of a request for the records after an LSN.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Following {
-    /// These records follow, by LSN; none when nothing does.
+    /// The records after the requested LSN, in LSN order; empty if there are none.
     Records(Vec<Record>),
     /// Some of the requested records were coalesced into pages. The requester must copy pages, or ask for records above `above`.
     Gone {

@@ -14,21 +14,21 @@ pub enum StoreError {
     /// The folder cannot be read or written.
     #[error("segment store: {0}")]
     Io(#[from] io::Error),
-    /// The database of pages failed.
+    /// The key-value database that indexes the pages failed.
     #[error("page store: {0}")]
     Pages(#[from] fjall::Error),
     /// A file or row on disk has a format version that this build does not know.
     #[error("{what} has version {version}, which this build does not read")]
     Version {
-        /// Which file or row.
+        /// The kind of file or row that has the unknown format version.
         what: &'static str,
-        /// Its version.
+        /// The unknown format version.
         version: u32,
     },
-    /// No such segment lies here.
+    /// The segment is not in this store.
     #[error("segment {0} is not on this node")]
     UnknownSegment(SegmentId),
-    /// The segment is there already.
+    /// The segment to create already exists.
     #[error("segment {0} is already on this node")]
     SegmentExists(SegmentId),
     /// An appended entry contradicts the store's state. None of the entries in that `append` call was appended.
@@ -37,7 +37,7 @@ pub enum StoreError {
     /// The write queue exceeds [`super::QUEUE_BYTES_MAX`]. None of the entries in that `append` call was appended.
     #[error("the log's disk is behind")]
     Overloaded,
-    /// Versions below `oldest` are no longer kept.
+    /// The read's LSN is too old: page versions below `oldest` are no longer kept.
     #[error("LSN {at} is no longer kept; the oldest readable LSN is {oldest}")]
     TooOld {
         /// The requested LSN.
@@ -45,17 +45,17 @@ pub enum StoreError {
         /// The lowest LSN that can be read.
         oldest: Lsn,
     },
-    /// The page's checksum does not fit its bytes: take it from a peer and [`super::SegmentStore::put_page`] it.
+    /// A page fails its checksum. Fetch it from a peer, and store it with [`super::SegmentStore::put_page`].
     #[error("page {page} of {segment} is damaged in its version of LSN {version}")]
     BadPage {
         /// The segment's id.
         segment: SegmentId,
         /// The page.
         page: PageId,
-        /// The version's LSN.
+        /// The LSN of the corrupt page version.
         version: Lsn,
     },
-    /// A record's checksum does not fit its bytes: take it from a peer and append it once more.
+    /// A log record fails its checksum. Fetch it from a peer, and append it again.
     #[error("the record of LSN {lsn} of {segment} is damaged in the log")]
     BadRecord {
         /// The segment's id.

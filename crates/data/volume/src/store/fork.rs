@@ -18,7 +18,7 @@ use super::segment_store::SegmentStore;
 
 /// The progress of merging a formerly shared copy-on-write layer into a segment's writable layer.
 enum Folded {
-    /// The merge resumes at this page.
+    /// The merge of copy-on-write layers is unfinished, and resumes at this page.
     To(PageId),
     /// The whole copy-on-write layer has been merged.
     All,
@@ -95,7 +95,7 @@ impl SegmentStore {
         Ok(())
     }
 
-    /// The segments whose next lower layer is no longer shared, and so can be merged into their own.
+    /// The segments whose next lower copy-on-write layer is no longer shared, and so can be merged into their writable layer.
     #[must_use]
     pub fn foldable(&self) -> Vec<SegmentId> {
         let users = self.layers_in_use();
@@ -187,7 +187,7 @@ impl SegmentStore {
             let own = own.take_while(|own| own.as_ref().is_ok_and(|v| v.page == version.page));
             let own: Vec<Version> = progress.sound(own.collect())?;
             let lowest = own.last().map(|own| own.lsn);
-            // Keep the lower layer's version if a reader's LSN is below all of the segment's own versions.
+            // Keep the lower copy-on-write layer's page version if a reader's LSN is below all of the segment's own versions.
             let is_needed = lowest.is_none_or(|lowest| kept.needs(version.lsn, lowest));
             if !is_needed || (version.is_zeros() && !hides && own.is_empty()) {
                 continue;
@@ -224,7 +224,7 @@ impl SegmentStore {
             store.remove_layers(&mut batch, number);
             return progress.sound(store.commit(batch));
         }
-        // Start a new layer: a clone may still share the one under this segment's own number.
+        // Start a new copy-on-write layer: a clone may still share the layer that has this segment's own number.
         let layers = Layers::own(progress.sound(store.free_layer())?);
         store.put_layers(&mut batch, number, &layers);
         progress.sound(store.commit(batch))?;

@@ -2,7 +2,7 @@
 
 use crate::protocol::Lsn;
 
-/// The LSNs that readers may still request.
+/// The LSNs at which a segment's pages must stay readable, because readers may still request them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Keep {
     /// Readers may request any LSN from this one on.
@@ -32,8 +32,9 @@ impl Kept {
         by > self.oldest || self.points.get(from).is_some_and(|point| *point < by)
     }
 
-    /// The LSN below which superseded versions need no rescan, because their readers are the same as `before`. It is 0 without
-    /// held read points: a page that becomes zeros then gets no row, so no older version may remain.
+    /// The LSN below which superseded page versions need no new garbage collection scan, because the readable LSNs there are the
+    /// same as `before`. It is 0 if no individual LSN is pinned: an all-zero page then gets no index row, so no older version may
+    /// remain.
     pub(super) fn unchanged_below(&self, before: &Kept) -> Lsn {
         if self.points.is_empty() {
             return Lsn(0);

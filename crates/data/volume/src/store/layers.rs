@@ -21,21 +21,21 @@ use super::error::StoreError;
 use super::page_store::{PageStore, Version};
 use super::segment::Segment;
 
-/// The first number for separately allocated layers. Lower layer numbers equal their segment's number.
+/// The first number for separately allocated copy-on-write layers. A layer with a lower number has its segment's number.
 const FIRST_LAYER: u32 = 1 << 31;
 
-/// Layers that a segment reads through, at most: more of them make each read slow.
+/// Maximum copy-on-write layers of one segment. More would slow every read.
 const DEPTH_MAX: usize = 16;
 
-/// Rows of a shared layer whose pages are listed in memory, at most.
+/// Maximum index rows of a shared copy-on-write layer whose page ids are cached in memory.
 pub(super) const LISTED_ROWS_MAX: usize = 4_096;
 
 /// The stack of copy-on-write layers that holds a segment's pages.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Layers {
-    /// The segment's writable layer, which reads search first.
+    /// The segment's writable copy-on-write layer, which reads search first.
     pub(super) own: u32,
-    /// The read-only layers that it shares or once shared, in search order.
+    /// The read-only copy-on-write layers that the segment shares or once shared with clones, in search order.
     pub(super) below: Vec<u32>,
     /// The pages of each small layer in `below`, in order. Each clone adds a layer to its source, and most have few pages:
     /// with these lists, a read passes them without a search of the index.
@@ -56,12 +56,12 @@ impl Layers {
         Layers::new(number, Vec::new())
     }
 
-    /// The layers of a clone that starts from these layers and writes to its own.
+    /// The stack of copy-on-write layers for a clone: these layers read-only, below the new writable layer `own`.
     pub(super) fn shared_by(&self, own: u32) -> Layers {
         Layers::new(own, self.all().collect())
     }
 
-    /// The layers that remain after the first lower layer is merged into the writable one.
+    /// The stack of copy-on-write layers after the first read-only one is merged into the writable one.
     pub(super) fn folded(&self) -> Layers {
         Layers::new(self.own, self.below.iter().skip(1).copied().collect())
     }
@@ -83,9 +83,10 @@ pub(super) struct Found {
 }
 
 impl PageStore {
-    /// The read-only layers that may contain this page.
+    /// The read-only copy-on-write layers that may contain this page.
     fn below_with(&self, layers: &Layers, page: PageId) -> impl Iterator<Item = u32> {
-        // A layer that cannot be listed is searched, and the search reports the damage.
+        // If a copy-on-write layer's pages cannot be listed, reads search its index instead, and that search reports the
+        // corruption.
         let list = |layer: &u32| {
             let rows = self
                 .pages_stored(*layer, PageId(0))
@@ -104,7 +105,7 @@ impl PageStore {
             .filter_map(move |(layer, pages)| pages.as_ref().is_none_or(has_page).then_some(*layer))
     }
 
-    /// The newest version of a page at or below `at` in the first layer that has one.
+    /// The newest version of a page at or below `at`, from the topmost copy-on-write layer that has one.
     pub(super) fn newest_in(
         &self,
         layers: &Layers,
@@ -130,7 +131,8 @@ impl PageStore {
         Ok(false)
     }
 
-    /// All versions from `from` on, by page, newest first: of each page those of the first layer that has some.
+    /// The stored versions of all pages from `from` on, by page and newest first. Each page's come from the topmost copy-on-write
+    /// layer that has it.
     pub(super) fn versions_in(
         &self,
         layers: &Layers,
@@ -209,7 +211,7 @@ where
     }
 }
 
-/// Whether a segment's layers are unchanged since the lookup began.
+/// Whether a segment's stack of copy-on-write layers is still `layers`, as when a page lookup began.
 pub(super) fn is_unmoved(segment: &Segment, layers: &Arc<Layers>) -> bool {
     Arc::ptr_eq(layers, &segment.layers())
 }

@@ -62,7 +62,7 @@ impl SegmentStore {
         })
     }
 
-    /// One attempt to list pages. None if the segment's layers changed meanwhile.
+    /// One attempt to list pages. None if the segment's copy-on-write layers changed meanwhile.
     fn try_list(
         &self,
         segment: &Segment,
@@ -75,7 +75,7 @@ impl SegmentStore {
         let mut pages: BTreeSet<PageId> = segment.index().pages_waiting(from, at);
         let mut seen = 0;
         let mut last = None;
-        // If the list of stored pages is cut short, pages with uncoalesced records beyond that point wait for the next call.
+        // If the listing of stored pages hits its limit, leave pages with uncoalesced records beyond that point for the next batch.
         let mut stored_to = None;
         let layers = segment.layers();
         for page in self.inner.pages.pages_stored_in(&layers, from) {

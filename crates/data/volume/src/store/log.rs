@@ -29,9 +29,9 @@ const LARGE_BATCH_BYTES: usize = ZEROS_BYTES / 8;
 
 /// The frames queued for the next write.
 pub(super) struct Queue {
-    /// Space for a batch's header, then frames; empty when nothing waits.
+    /// The next log batch: space for its header, followed by the queued frames. Empty if nothing is queued.
     buffer: Vec<u8>,
-    /// The position of the buffer's first byte.
+    /// The log position at which the write buffer's first byte will be written.
     base: u64,
     /// The number that the next segment created in this store gets.
     pub(super) next_number: u32,
@@ -68,7 +68,7 @@ impl Queue {
     }
 }
 
-/// The log of a node.
+/// The append-only log that all segments of a node share.
 pub(super) struct Log {
     queue: Mutex<Queue>,
     wakeup: Condvar,
@@ -78,7 +78,8 @@ pub(super) struct Log {
     pub(super) files: LogFiles,
     pub(super) cache: RecordCache,
     pub(super) options: Options,
-    /// The number of callers that wait for background work. That work is not throttled while there are any.
+    /// The number of callers that are blocked on the store's background work, such as coalescing. That work is not throttled while
+    /// there are any.
     pub(super) hurried: AtomicUsize,
 }
 

@@ -1,7 +1,7 @@
-//! The files of the log: which there are, and reading from them.
+//! The segment store's log files: listing and reading them.
 //!
-//! A file is named after the position that it starts at, and ends where the next one starts. It is there whole or not at
-//! all: it is made under another name, synced, then renamed.
+//! A file is named after the log position that it starts at, and ends where the next one starts. Its creation is atomic: it is
+//! written under another name, synced, then renamed.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -28,7 +28,7 @@ pub(super) struct LogFiles {
 }
 
 impl LogFiles {
-    /// Opens the folder, which is made when it is not there.
+    /// Opens the folder of log files, and creates it if it is missing.
     pub(super) fn open(folder: &Path) -> io::Result<LogFiles> {
         fs::create_dir_all(folder)?;
         let mut files = BTreeMap::new();
@@ -66,12 +66,12 @@ impl LogFiles {
         self.folder.join(format!("{start:016x}{SUFFIX}"))
     }
 
-    /// Where each file starts, oldest first.
+    /// The log position at which each log file starts, oldest first.
     pub(super) fn starts(&self) -> Vec<u64> {
         self.read_files().keys().copied().collect()
     }
 
-    /// Where the log starts.
+    /// The position of the oldest byte that the log still has.
     pub(super) fn start(&self) -> u64 {
         self.read_files().keys().next().copied().unwrap_or(0)
     }
@@ -122,7 +122,7 @@ impl LogFiles {
         File::open(&self.folder)?.sync_all()
     }
 
-    /// Reads the bytes at `position`; none when its file was removed.
+    /// Reads the bytes at a log position; none if its log file was removed.
     pub(super) fn read(&self, position: u64, len: u32) -> io::Result<Option<Bytes>> {
         let found = {
             let files = self.read_files();
@@ -142,7 +142,7 @@ impl LogFiles {
     }
 }
 
-/// Where a position stands in the file that starts at `start`.
+/// Converts a log position to an offset in the log file that starts at `start`.
 pub(super) fn offset(start: u64, position: u64) -> u64 {
     FILE_HEADER_BYTES as u64 + (position - start)
 }

@@ -20,12 +20,12 @@ use super::segment_store::{Inner, Registry, SegmentStore};
 use super::walk::{Part, frames, walk};
 
 impl SegmentStore {
-    /// Opens the store in `folder`, which is made when it is not there, and says which segments lie in it. Blocks on disks:
-    /// the log is read once.
+    /// Opens or creates the store in `folder`, and returns it with the segments found there. Blocks on disk I/O: the log is read
+    /// once.
     ///
     /// # Errors
-    /// When the folder cannot be read or written, is open elsewhere, or holds what this build does not read. Damage is no
-    /// error, see [`FoundSegment::damage`].
+    /// When the folder cannot be read or written, is open elsewhere, or has a format that this build does not read. Corruption is
+    /// not an error, see [`FoundSegment::damage`].
     pub fn open(
         folder: &Path,
         options: Options,
@@ -37,8 +37,8 @@ impl SegmentStore {
         let (mut tail, replayed, damaged) = read_log(&files)?;
         let opened_at = tail.end;
         if !mark.is_complete() {
-            // Start yet another file. The newest one begins with a copy of the last batch, which may be unencrypted and must be
-            // removable.
+            // Start another log file. The newest file begins with a copy of the last batch, which may be unencrypted, so that file
+            // must be removable.
             (tail.file, tail.start) = (files.create(tail.end, tail.next_number, &[])?, tail.end);
         }
         let joined = join(&pages, replayed, damaged)?;
@@ -67,7 +67,7 @@ impl SegmentStore {
             }
         }
         for segment in store.segments().iter().filter(|id| !store.has_pages(id)) {
-            // Clear leftover pages, in case a crash interrupted their removal or a rebuild.
+            // Clear leftover pages, in case a crash interrupted their removal or the segment's rebuild.
             store.clear_pages(segment)?;
         }
         store.sweep_layers()?;
@@ -87,8 +87,8 @@ pub(super) fn read_log(files: &LogFiles) -> Result<(Tail, Replayed, bool), Store
     Ok((tail, replayed, damaged))
 }
 
-/// Starts a new log file with a copy of the last batch's intact part. The original may never have been synced: after a failed
-/// fsync, the page cache still serves it.
+/// Starts a new log file with a copy of the intact part of the log's last batch. That batch may never have been synced: after a
+/// failed fsync, the page cache still serves it.
 fn seal_tail(files: &LogFiles) -> Result<Tail, StoreError> {
     let Some(newest) = files.starts().last().copied() else {
         let file = files.create(0, 1, &[])?;
@@ -148,12 +148,12 @@ fn seal_tail(files: &LogFiles) -> Result<Tail, StoreError> {
     })
 }
 
-/// The state recovered at startup.
+/// The segments' state, recovered at startup from the log and the page store.
 #[derive(Default)]
 struct Joined {
     registry: Registry,
     found: Vec<FoundSegment>,
-    /// Segments whose pages are of no use, by number.
+    /// The numbers of the segments whose stored pages are unusable.
     pages_lost: Vec<u32>,
 }
 
@@ -164,7 +164,7 @@ fn join(pages: &PageStore, mut replayed: Replayed, damaged: bool) -> Result<Join
     for (number, meta) in pages.metas()? {
         let lost = damaged && meta.is_some();
         if !replayed.segments.contains_key(&number) && !lost {
-            // The segment was dropped.
+            // The segment was deleted, so remove its leftover pages.
             pages.remove_segment(number)?;
             continue;
         }

@@ -1,4 +1,4 @@
-//! Sizes of a store.
+//! The segment store's settings.
 
 use std::sync::Arc;
 
@@ -6,10 +6,10 @@ use quorate_cipher::Cipher;
 
 use super::faults::Faults;
 
-/// Bytes that wait for the log's writer at most; appends beyond fail with `Overloaded`.
+/// Maximum bytes queued for the log's writer thread. Further appends fail with `Overloaded`.
 pub const QUEUE_BYTES_MAX: usize = 256 << 20;
 
-/// Sizes of a store.
+/// The segment store's settings: size limits, cipher and injected faults.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// Encrypts records and pages.
@@ -23,7 +23,7 @@ pub struct Options {
     pub record_cache_bytes_max: u64,
     /// The size above which a page file is closed to further pages.
     pub page_file_bytes: u64,
-    /// Memory for blocks of the index of pages.
+    /// The size of the page index's block cache, in bytes.
     pub page_cache_bytes: u64,
     /// The injected faults.
     pub faults: Arc<Faults>,

@@ -16,7 +16,7 @@ struct Reached {
 /// The log's synced position, which its writer updates and all waiters watch.
 pub(super) struct Progress {
     reached: watch::Sender<Reached>,
-    /// For threads that wait: held while `reached` changes.
+    /// The mutex on which blocking threads wait for the log's synced position. Held while `reached` changes.
     changing: Mutex<()>,
     changed: Condvar,
 }
@@ -44,7 +44,7 @@ impl Progress {
         self.change(|reached| reached.durable = to);
     }
 
-    /// Stops the store for good.
+    /// Marks the segment store as permanently failed, with this reason.
     pub(super) fn fail(&self, why: &str) {
         tracing::error!(why, "the segment store stops");
         self.change(|reached| {

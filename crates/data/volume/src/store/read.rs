@@ -57,7 +57,7 @@ impl SegmentStore {
             None => (Lsn(0), Bytes::new()),
         };
         let mut image = with_zeros(&bytes, segment.page_bytes);
-        // Records below the newest whole image need not be read.
+        // Skip the records before the page's newest full image, which overwrites their changes.
         let mut records = Vec::new();
         for slot in slots.iter().rev().take_while(|slot| slot.header.lsn > base) {
             let Some(record) = self.record_of(segment, slot)? else {

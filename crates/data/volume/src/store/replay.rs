@@ -18,7 +18,7 @@ use super::log_files::LogFiles;
 use super::segment::{Index, Slot};
 use super::walk::{Part, frames, walk};
 
-/// The log position at which replay starts for each segment, by segment number.
+/// The log position from which startup replays each segment's entries, by segment number.
 pub(super) type Restarts = HashMap<u32, u64>;
 
 /// The result of replaying the log.
@@ -27,7 +27,7 @@ pub(super) struct Replayed {
     pub(super) segments: BTreeMap<u32, Building>,
     pub(super) restarts: Restarts,
     pub(super) next_number: u32,
-    /// Whether anything was damaged.
+    /// Whether log replay found any corruption.
     pub(super) damaged: bool,
     /// The position of the log's last unreadable range.
     hole: Option<u64>,
@@ -36,7 +36,7 @@ pub(super) struct Replayed {
 /// One segment's state during log replay.
 #[derive(Default)]
 pub(super) struct Building {
-    /// The segment's id and page size; none until a frame with them is read.
+    /// The segment's id and page size; none until log replay has read a frame that contains them.
     pub(super) identity: Option<(SegmentId, u32)>,
     pub(super) index: Index,
     /// The corruption that this replay found in the segment's log frames.
@@ -69,7 +69,7 @@ impl Building {
     }
 }
 
-/// Reads all files; the log ends at `end`. Frames of a segment before its restart marker are passed over.
+/// Replays all log files up to the position `end`. Skips each segment's frames before its position in `restarts`.
 pub(super) fn replay(
     files: &LogFiles,
     end: u64,

@@ -35,7 +35,7 @@ pub(super) struct Segment {
     index: Mutex<Index>,
     pages: Mutex<()>,
     layers: Mutex<Arc<Layers>>,
-    /// Bytes of the pages that are stored; changed with `pages` held.
+    /// Bytes of the segment's stored pages. Updated only under the `pages` lock.
     pub(super) stored_bytes: AtomicU64,
 }
 
@@ -74,7 +74,7 @@ impl Segment {
         }
     }
 
-    /// Locks the index. Hold it briefly, and never across disk I/O.
+    /// Locks the segment's in-memory index of log records. Hold it briefly, and never across disk I/O.
     pub(super) fn index(&self) -> MutexGuard<'_, Index> {
         self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -84,7 +84,7 @@ impl Segment {
         StoreError::BadRecord { segment, lsn }
     }
 
-    /// The layers that hold the segment's pages. They do not change while its page write lock is held.
+    /// The copy-on-write layers that hold the segment's pages. They do not change while its page write lock is held.
     pub(super) fn layers(&self) -> Arc<Layers> {
         let layers = self.layers.lock();
         Arc::clone(&layers.unwrap_or_else(PoisonError::into_inner))
@@ -95,13 +95,13 @@ impl Segment {
         *held = Arc::new(layers);
     }
 
-    /// Takes the page write lock. It comes before the index lock.
+    /// Takes the segment's page write lock. In the lock order, it comes before the index lock.
     pub(super) fn pages(&self) -> MutexGuard<'_, ()> {
         self.pages.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// A record in the log.
+/// An index entry for one log record: its location in the log, and its cached content.
 #[derive(Debug, Clone)]
 pub(super) struct Slot {
     pub(super) header: RecordHeader,
@@ -117,7 +117,7 @@ pub(super) struct Slot {
 #[derive(Debug, Default)]
 pub(super) struct Index {
     records: BTreeMap<Lsn, Slot>,
-    /// The records above `coalesced_to`, ascending.
+    /// For each page, the LSNs of its records above `coalesced_to`, ascending.
     by_page: HashMap<PageId, Vec<Lsn>>,
     pub(super) state: Option<Bytes>,
     /// The log positions of the frames that record the segment's creation, its state and its damage.
@@ -142,7 +142,7 @@ pub(super) struct Index {
 }
 
 impl Index {
-    /// Adds a record, in place of one with its LSN. False when it is coalesced already.
+    /// Adds a log record to the index, replacing any with the same LSN. False if that LSN is already applied to pages.
     pub(super) fn insert(&mut self, slot: Slot) -> bool {
         let lsn = slot.header.lsn;
         let page = slot.page;
@@ -222,7 +222,7 @@ impl Index {
         self.coalescing_to = self.coalescing_to.max(to);
     }
 
-    /// Forgets the records at or below `to`, which are in pages.
+    /// Drops the index entries of the log records at or below `to`, which are already applied to pages.
     pub(super) fn set_gone(&mut self, to: Lsn) {
         self.gone_to = self.gone_to.max(to);
         while let Some((lsn, _)) = self.records.first_key_value() {
@@ -313,7 +313,7 @@ impl Index {
         self.kept.begin_at(oldest);
     }
 
-    /// The highest record whose frame stands before `position`.
+    /// The highest LSN among the segment's records that are stored before this log position.
     pub(super) fn last_before(&self, position: u64) -> Option<Lsn> {
         let before = self
             .records
@@ -327,14 +327,14 @@ impl Index {
         self.records.range(after.next()..).map(|(_, slot)| slot)
     }
 
-    /// The records of a page that are not coalesced, up to `at`.
+    /// A page's log records up to `at` that are not yet applied to the stored page.
     pub(super) fn of_page(&self, page: PageId, at: Lsn) -> Vec<Slot> {
         let of_page = self.by_page.get(&page).map_or(&[][..], Vec::as_slice);
         let wanted = of_page.iter().take_while(|lsn| **lsn <= at);
         wanted.map(|lsn| self.records[lsn].clone()).collect()
     }
 
-    /// The pages from `from` on of which a record at or below `at` is not coalesced, ascending.
+    /// The pages from `from` on, ascending, that have an uncoalesced log record at or below `at`.
     pub(super) fn pages_waiting(&self, from: PageId, at: Lsn) -> BTreeSet<PageId> {
         let changed = self.by_page.iter().filter(|(page, lsns)| {
             **page >= from && lsns.first().is_some_and(|first| *first <= at)
@@ -346,7 +346,7 @@ impl Index {
         self.records.get(&lsn)
     }
 
-    /// The highest record.
+    /// The LSN of the segment's highest record.
     pub(super) fn last(&self) -> Lsn {
         let last = self.records.last_key_value().map(|(lsn, _)| *lsn);
         last.unwrap_or_default().max(self.coalesced_to)
@@ -361,7 +361,7 @@ impl Index {
     /// Updates a record's position after it was rewritten to the end of the log.
     pub(super) fn move_to(&mut self, record: Record, position: u64, len: u32) {
         if let Some(slot) = self.records.get_mut(&record.header.lsn) {
-            // A record of an older file grows when it is encrypted.
+            // Adjust the byte counts: a record from an unencrypted log file grows when it is rewritten encrypted.
             let bytes = if record.header.lsn <= self.coalesced_to {
                 &mut self.kept_bytes
             } else {
@@ -373,7 +373,7 @@ impl Index {
         }
     }
 
-    /// Takes the record out of memory; it can be read from the log.
+    /// Evicts a record's content from the memory cache. It stays readable from the log.
     pub(super) fn let_go(&mut self, lsn: Lsn, position: u64) {
         if let Some(slot) = self
             .records

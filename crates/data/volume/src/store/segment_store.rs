@@ -24,13 +24,13 @@ pub struct SegmentStore {
 
 pub(super) struct Inner {
     pub(super) mark: EncryptionMark,
-    /// The end of the log at the start. All records after it are encrypted.
+    /// The log's end position when the store was opened. All records after it are encrypted.
     pub(super) opened_at: u64,
     pub(super) running: RunningLog,
     pub(super) pages: PageStore,
     /// The store's segments. It changes only under the log queue's lock, so its changes have the same order as the log.
     pub(super) registry: RwLock<Registry>,
-    /// Numbers of segments that were dropped and may have rows in the page store.
+    /// Deleted segments that may still have rows in the page store.
     pub(super) dropped: Mutex<Vec<Arc<Segment>>>,
     /// Held while copy-on-write layers change.
     pub(super) layering: Mutex<()>,
@@ -70,14 +70,14 @@ impl SegmentStore {
         dropped.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The segments that lie here.
+    /// The segments in this store.
     #[must_use]
     pub fn segments(&self) -> Vec<SegmentId> {
         let all = self.all_segments();
         all.iter().map(|segment| segment.id.clone()).collect()
     }
 
-    /// Whether the segment is here.
+    /// Whether the segment is in this store.
     #[must_use]
     pub fn has(&self, segment: &SegmentId) -> bool {
         let registry = self.inner.registry.read();

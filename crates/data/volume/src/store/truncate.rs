@@ -1,8 +1,7 @@
-//! Keeping the log short.
+//! Log truncation: reclaims old log files.
 //!
-//! Files go oldest first. A file's live data is put into the log again, at its end, and synced, before the file is removed: after
-//! a crash in between both copies say the same. Old files hold nothing that voids newer entries, so they can go before those that
-//! follow.
+//! Files are removed oldest first. A file's live data is first rewritten to the log's end and synced. After a crash in between,
+//! both copies agree. Old files hold nothing that invalidates newer entries, so they can be removed before later files.
 
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError};
@@ -28,7 +27,7 @@ const FILES_MAX: usize = 64;
 /// The minimum space that a segment takes in the log.
 const SEGMENT_BYTES: u64 = 128;
 
-/// Up to where each segment's pages are on disk, by its number.
+/// The LSN up to which each segment's pages are durable, by segment number.
 type Persisted = HashMap<u32, Lsn>;
 
 impl SegmentStore {
@@ -120,7 +119,7 @@ impl SegmentStore {
             let push = |out: &mut Vec<u8>| out.extend_from_slice(state);
             index.state_at = queue.push(segment.number, Kind::State, push).0;
         }
-        // A state entry clears the reported damage, so the damage entry must follow it.
+        // On replay, a protocol state entry clears the segment's recorded damage. So rewrite the damage entry after it.
         if let Some((damage, at)) = index.damage
             && (at < end || state.is_some())
         {

@@ -1,4 +1,4 @@
-//! From the bytes of a log file to its batches, and what is between them.
+//! Parses a log file into batches and unreadable ranges.
 
 use bytes::Bytes;
 
@@ -53,7 +53,7 @@ fn position_of(start: u64, at: usize) -> u64 {
     start + (at - FILE_HEADER_BYTES) as u64
 }
 
-/// Where the next intact header of a batch is.
+/// Finds the offset of the next intact batch header in a log file.
 fn next_batch(contents: &Bytes, start: u64, from: usize) -> Option<usize> {
     let rest = contents.get(from..)?;
     let magic = rest.windows(BATCH_MAGIC.len()).enumerate();

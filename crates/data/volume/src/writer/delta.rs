@@ -52,7 +52,7 @@ pub(super) fn between(before: &[u8], after: &Bytes) -> Option<Change> {
     })
 }
 
-/// The whole page, without the zeros at its end.
+/// Builds a full page image for a log record, without trailing zeros.
 pub(super) fn image(page: &Bytes) -> Change {
     let end = without_zeros(page).len();
     if end == 0 {

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use crate::protocol::{Lsn, Record};
 
-/// Bytes of records that are kept for copies that lag.
+/// Maximum bytes of log records that the writer buffers for lagging copies.
 const RETAINED_BYTES_MAX: usize = 32 << 20;
 /// The memory overhead of a record, besides its payload.
 const RECORD_OVERHEAD_BYTES: usize = 64;
@@ -33,7 +33,7 @@ impl GroupLog {
         self.bytes
     }
 
-    /// The last record.
+    /// The LSN of the last buffered log record.
     pub(super) fn last(&self) -> Lsn {
         self.records
             .back()

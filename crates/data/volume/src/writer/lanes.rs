@@ -22,7 +22,7 @@ const IDLE_MAX: Duration = Duration::from_secs(10);
 /// Backoff after trying to open a fast-path connection. Nodes of earlier releases refuse every attempt.
 const REOPEN_AFTER: Duration = Duration::from_secs(10);
 
-/// One sender's lane: its dedicated connection for the commit fast path.
+/// A node's dedicated connection (lane), on which committing threads send log records themselves.
 #[derive(Default)]
 pub(super) struct LaneSlot {
     pub(super) free: Option<Lane>,
@@ -32,7 +32,7 @@ pub(super) struct LaneSlot {
 }
 
 impl LaneSlot {
-    /// Whether a commit has tried this node's fast-path connection within this time.
+    /// Whether a commit has tried to use this node's dedicated fast-path connection within this time.
     pub(super) fn was_wanted(&self, within: Duration) -> bool {
         self.wanted_at.is_some_and(|at| at.elapsed() < within)
     }
@@ -53,7 +53,7 @@ impl LaneSlot {
     }
 }
 
-/// A fast-path append in flight to one node.
+/// An append in flight to one node, sent by the committing thread itself (the fast path).
 pub(super) struct Trip {
     lane: Lane,
     place: Place,
@@ -127,13 +127,13 @@ enum Outcome {
     /// All of the node's copies have acknowledged up to this LSN. It may exceed this append's records if later ones arrived
     /// first, and only this reply reports that.
     Confirmed(Lsn),
-    /// The answer is late, or a copy has not taken everything.
+    /// The append's reply is late, or some copy has not acknowledged all of its records.
     Unconfirmed,
     Broken,
 }
 
 impl Outcome {
-    /// The outcome of sending so many copies the records up to `last`.
+    /// Classifies a node's reply to an append that sent the records up to `last` to this many copies.
     fn of(answers: Vec<Reached>, copies: usize, last: Lsn) -> Outcome {
         let reached: Vec<Lsn> = answers.into_iter().flatten().collect();
         match reached.iter().min() {

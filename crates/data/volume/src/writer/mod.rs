@@ -1,4 +1,4 @@
-//! The writing side of a volume: takes it over, hands records to its segments, knows when they are durable.
+//! A volume's writer: takes the volume over, sends log records to its segments, and tracks when they are durable.
 
 mod delta;
 mod group_log;

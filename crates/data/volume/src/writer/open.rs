@@ -31,9 +31,9 @@ const STRAGGLER_WAIT: Duration = Duration::from_secs(3);
 /// How a volume is opened.
 #[derive(Debug, Clone)]
 pub struct OpenOptions {
-    /// The node that opens it: segments near it are read first.
+    /// The node that opens the volume. Reads prefer segments near it.
     pub own: NodeId,
-    /// The volume epoch, handed out by the catalog to nobody else.
+    /// The writer's fencing epoch, which the cluster catalog gives to no other writer.
     pub epoch: VolumeEpoch,
     /// Bytes of pages that are kept in memory.
     pub cache_bytes: usize,
@@ -42,7 +42,7 @@ pub struct OpenOptions {
 /// Why a volume cannot be opened.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
-    /// A segment has promised a higher epoch to somebody else.
+    /// A segment has promised a higher epoch to another writer.
     #[error("another writer has the volume at epoch {0}")]
     Fenced(VolumeEpoch),
     /// A group's membership differs from the given layout. Open the volume again with the new layout, at another epoch.
@@ -101,7 +101,7 @@ impl Volume {
                 Some(answer) = asked.join_next() => answer,
                 () = tokio::time::sleep(ASK_AGAIN) => continue,
             };
-            // Process all available replies together, since each round examines every segment.
+            // Process all available replies together, since each iteration of the recovery loop examines every segment.
             for answer in std::iter::successors(Some(answer), |_| asked.try_join_next()) {
                 let (group, copy, adopts, answer) =
                     answer.expect("a call neither panics nor is ended");

@@ -35,11 +35,11 @@ const UNRECORDED: Lsn = Lsn(u64::MAX);
 pub(super) struct Outgoing {
     pub(super) volume: VolumeId,
     pub(super) core: Writer,
-    /// Only groups that have records which some copy lacks.
+    /// The buffered log records of each protection group. Only groups in which some copy lacks records have an entry.
     pub(super) logs: BTreeMap<GroupIndex, GroupLog>,
     pub(super) senders: BTreeMap<GroupIndex, BTreeMap<Place, Sender>>,
     pub(super) cache: PageCache,
-    /// Why nothing can be written any more.
+    /// The error that made the volume permanently unwritable, if any.
     pub(super) ended: Option<PagesError>,
     pub(super) compresses: bool,
     /// Payload bytes of all records so far.
@@ -100,7 +100,7 @@ impl Outgoing {
 
     pub(super) fn has_space_for(&self, writes: usize) -> bool {
         let waiting_bytes: usize = self.logs.values().map(GroupLog::bytes).sum();
-        // Reserve two more LSNs, for a consistency mark before the writes and one after them.
+        // Reserve two more LSNs, for the records that may mark a consistency point before and after the writes.
         self.core.space() >= self.deferred.len() + writes + 2 && waiting_bytes < WAITING_BYTES_MAX
     }
 
@@ -191,13 +191,13 @@ impl Outgoing {
         header.lsn
     }
 
-    /// Sends all pending records to the nodes that no commit has used recently. The others get them with the next commit, which
-    /// would otherwise have to wait for this batch.
+    /// Sends all pending log records to the nodes that no commit has used recently. Recently used nodes get them with the next
+    /// commit, which would otherwise have to wait for this batch.
     pub(super) fn flush_between_syncs(&mut self, within: Duration) {
         self.flush_to(|sender| !sender.lane.was_wanted(within));
     }
 
-    /// Sends everything to all nodes.
+    /// Sends all pending log records to all nodes.
     pub(super) fn flush(&mut self) {
         self.flush_to(|_| true);
     }
@@ -217,8 +217,8 @@ impl Outgoing {
         }
     }
 
-    /// Sends everything to a write quorum of each group. Returns the fast-path appends that the caller must send, and the
-    /// expected latency.
+    /// Sends all pending log records to a write quorum of each protection group. Returns the appends that the calling thread must
+    /// send itself, and the expected latency.
     pub(super) fn flush_to_quorums(&mut self) -> (Vec<Trip>, Duration) {
         self.record_deferred();
         let mut trips = Vec::new();

@@ -1,4 +1,4 @@
-//! Reads of a writer: from memory, else from a segment that has everything up to VDL.
+//! The writer's page reads: from its cache, or else from a segment that has all records up to the durable LSN (VDL).
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::reading::{PAGES_MAX, ReadPoint};
 use crate::writer::volume::Volume;
 
 impl Volume {
-    /// Pages as the last writes left them.
+    /// Reads the latest content of pages, including writes that are not yet durable.
     pub(super) fn read_pages(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PagesError> {
         let sizes = self.shared.reading.sizes();
         let memory = |poll: &mut dyn FnMut(&mut PageCache)| poll(&mut self.shared.lock().cache);

@@ -1,6 +1,6 @@
-//! Senders: one for each protection group and node, with several calls under way.
+//! The tasks that send log records: one for each protection group and node, each with several append RPCs in flight.
 //!
-//! A node responds with each copy's durable position (SCL). After a failure, a sender resends from those positions, and segments
+//! A node responds with each copy's durable position (SCL). After a failure, a task resends from those positions, and segments
 //! ignore duplicates.
 
 use std::sync::Arc;
@@ -52,7 +52,7 @@ struct Task {
     told: Option<(Lsn, Instant)>,
 }
 
-/// Keeps one sender task for each group and node of the layout. Stops those whose node's set of copies has changed.
+/// Keeps one task that sends log records for each protection group and node. Stops a task if its node's set of copies has changed.
 pub(super) fn arrange(shared: &Arc<Shared>) {
     let layout = shared.reading.layout();
     let mut inner = shared.lock();
@@ -173,7 +173,7 @@ impl Task {
         reached.min().unwrap_or_default()
     }
 
-    /// Whether a heartbeat would tell neither side anything new.
+    /// Whether the node has all records and knows the durable LSN, so that a heartbeat would carry nothing new.
     fn is_up_to_date(&self) -> bool {
         let complete = self.shared.lock().core.complete(self.group);
         let sent = self
@@ -186,7 +186,7 @@ impl Task {
             && self.stand() >= complete.tail.max(sent)
     }
 
-    /// The next records for this node; with `even_empty` also when there are none.
+    /// Builds the next append RPC for this node. With `even_empty`, builds one even without records, as a heartbeat.
     fn next(&mut self, even_empty: bool) -> Option<AppendTo> {
         let inner = &mut *self.shared.lock();
         let log = inner.logs.get(&self.group);
@@ -240,7 +240,8 @@ impl Task {
         });
     }
 
-    /// Processes a response; `alone` if no other call was in flight. False if sending must restart from the confirmed position.
+    /// Processes an append RPC's response; `alone` if no other RPC was in flight. False if sending must restart from the
+    /// acknowledged position.
     async fn heard(&self, (answer, before): Called, alone: bool) -> bool {
         let answers = match answer {
             Ok(answers) if answers.len() == self.copies.len() => answers,
@@ -253,8 +254,8 @@ impl Task {
         let mut sound = true;
         for ((copy, before), reached) in self.copies.iter().zip(before).zip(answers) {
             match reached {
-                // Replies can arrive out of order. Only a position below the one known before the call means that the copy has
-                // lost records.
+                // Replies can arrive out of order. A copy has lost records only if it reports an LSN below the one known before the
+                // RPC was sent.
                 Ok(scl) => self.reached(*copy, scl, alone && scl < before),
                 Err(SegmentError::Refused(Refusal::Epoch(_))) => {
                     self.shared.end(PagesError::Fenced);

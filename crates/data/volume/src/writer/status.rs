@@ -18,9 +18,9 @@ pub struct VolumeStatus {
     pub vdl: Lsn,
     /// The volume complete LSN: every record at or below it has reached a write quorum.
     pub vcl: Lsn,
-    /// The last record.
+    /// The LSN of the last log record.
     pub last: Lsn,
-    /// Bytes that the records carried so far, each counted once.
+    /// Payload bytes of all log records so far, counted once regardless of the number of copies.
     pub payload_bytes: u64,
     /// Payload bytes sent so far, counted once for each copy that received them.
     pub sent_bytes: u64,
@@ -35,20 +35,20 @@ pub struct VolumeStatus {
 pub struct GroupStatus {
     /// The group's index.
     pub group: GroupIndex,
-    /// The membership that quorums are counted of.
+    /// The version of the protection group's set of copies by which the writer counts quorums.
     pub membership: MembershipEpoch,
     /// Whether the replacement copy has caught up, so that the copy which it replaces may be removed.
     pub filled: bool,
     /// The protection group complete LSN (PGCL), up to which a write quorum has all records.
     pub complete: Lsn,
-    /// Its copies.
+    /// The status of each copy of the protection group.
     pub copies: Vec<CopyStatus>,
 }
 
-/// A copy as the writer sees it.
+/// The writer's status of one copy (segment) of a protection group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CopyStatus {
-    /// Which copy.
+    /// The copy's number in its protection group.
     pub copy: u32,
     /// The node that holds the copy.
     pub node: NodeId,

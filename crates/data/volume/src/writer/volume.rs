@@ -28,7 +28,7 @@ use crate::reading::Reading;
 use crate::writer::outgoing::Outgoing;
 use crate::writer::send;
 
-/// Longest that records wait to be sent to all nodes.
+/// Maximum delay before pending log records are sent to all nodes.
 const FLUSH_EVERY: Duration = Duration::from_millis(50);
 /// A write quorum counts as late after this multiple of its usual latency, and at least `LATE_MIN`. The records then go to all
 /// nodes.
@@ -36,7 +36,7 @@ const LATE_FACTOR: u32 = 3;
 const LATE_MIN: Duration = Duration::from_millis(2);
 /// How long a write waits for the volume to grow.
 const GROW_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a sync waits before it logs the copies that it waits for.
+/// How long a sync waits before it logs which segments have not acknowledged its records.
 const TELL_AFTER: Duration = Duration::from_secs(5);
 /// The percentage of the last protection group that may be used before another group is requested.
 const GROW_AT_PERCENT: u64 = 75;
@@ -44,12 +44,12 @@ const GROW_AT_PERCENT: u64 = 75;
 /// The state that all parts of an open volume share.
 pub(super) struct Shared {
     inner: Mutex<Outgoing>,
-    /// Notified when VDL rises, buffer space is freed, groups are added, or the volume ends.
+    /// Notified when the durable LSN advances, buffer space is freed, protection groups are added, or the volume fails.
     changed: Condvar,
     pub(super) caller: Arc<Caller>,
     pub(super) reading: Reading,
     pub(super) ahead: ReadAhead,
-    /// The number of protection groups requested from the layout's owner.
+    /// The number of protection groups that the volume needs. The volume's owner watches it, and adds groups.
     wanted_groups: watch::Sender<u32>,
     ended: watch::Sender<bool>,
     /// Payload bytes delivered to nodes, counted once for each copy.
@@ -148,7 +148,7 @@ impl Volume {
         self.shared.wanted_groups.subscribe()
     }
 
-    /// Waits until nothing can be written any more, and says why.
+    /// Waits until the volume becomes permanently unwritable, and returns the reason.
     pub async fn ended(&self) -> PagesError {
         let mut ended = self.shared.ended.subscribe();
         // This wait cannot fail, because `self` owns the channel's sender.
@@ -157,7 +157,7 @@ impl Volume {
         why.unwrap_or(PagesError::Fenced)
     }
 
-    /// Waits until there is capacity for this many records and every group that they need is there.
+    /// Waits until there is buffer space for these writes, and the protection groups of all their pages exist.
     fn wait_for_space<'a>(
         &'a self,
         mut inner: MutexGuard<'a, Outgoing>,
@@ -208,7 +208,7 @@ impl Volume {
         }
     }
 
-    /// Fetches pages that are to be changed in part and are not in memory.
+    /// Fetches the uncached pages that these writes change only in part.
     fn fetch_missing(&self, writes: &[PageWrite]) -> Result<(), PagesError> {
         for write in self.partial(writes) {
             if self.shared.lock().cache.get(write.page).is_none() {
@@ -307,7 +307,7 @@ impl Pages for Volume {
     }
 }
 
-/// Logs which copies a sync waits for.
+/// Logs which copies have not yet acknowledged the records that a sync waits for.
 fn tell_what_is_missing(core: &Writer, lsn: Lsn) {
     for group in core.groups() {
         let copies = core.membership(group).map(Membership::copies);

@@ -13,7 +13,7 @@ use crate::support::{Region, blocking, bytes, put};
 
 const PAGES: u64 = 700;
 
-/// One round of writes: every page says which round it was written in, some are discarded, some come anew.
+/// Writes one generation of test data: stamps pages with the number `round`, discards some pages, and rewrites others.
 fn write_round(volume: &Volume, round: u64) {
     for page in (0..PAGES).step_by(7) {
         let mut unit = vec![bytes(page, 64, &round.to_le_bytes())];
@@ -85,7 +85,7 @@ async fn a_view_is_copied_page_by_page_while_the_writer_goes_on() {
     let copied = view.clone();
     let part = blocking(move || to_part(&copied)).await;
 
-    // The leftovers of an interrupted attempt must not survive.
+    // Pages that an interrupted copy left in the target volume must not survive.
     let other = region.other_volume().await;
     let left = region.open_other(&other, 1).await;
     blocking(move || {
@@ -173,7 +173,7 @@ async fn a_copy_and_the_changes_after_it_give_the_later_view() {
             put(&writer, 7 * round + 3, b"written once");
         })
         .await;
-        // Coalesce in every second round: discarded pages then leave no trace in the segments.
+        // Coalesce after every second batch of writes: discarded pages then leave no trace in the segments.
         if round % 2 == 0 {
             region.wait_for_all(volume.status().vdl).await;
             region.coalesce().await;

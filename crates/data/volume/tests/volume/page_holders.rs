@@ -1,4 +1,4 @@
-//! One segment of a node keeps the pages, and the other only its log.
+//! Tests in which one of a node's two segments keeps the pages, and the other keeps only its log.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use crate::support::{Region, blocking, put, starts_with};
 const PAGES: u64 = 40;
 const TEXT: &[u8] = b"the text of a page";
 
-/// A volume whose records have all become pages, and are in no log any more.
+/// A volume whose log records are all applied to pages, and removed from the segments' logs.
 async fn in_pages() -> (Region, Arc<Volume>) {
     let mut region = Region::start().await;
     region.keep_little_log();

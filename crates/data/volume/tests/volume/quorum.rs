@@ -171,7 +171,7 @@ async fn a_copy_that_is_lost_is_replaced_by_one_that_takes_pages_from_its_peers(
     drop(volume);
     region.lose('c');
     region.revive('c').await;
-    // A lost segment is not recreated under its number, because its promises are lost too.
+    // A lost segment is not recreated under the same copy number, because its fencing promises are lost too.
     assert_eq!(region.lost('c').len(), 2);
     let next = region.open(2).await.unwrap();
     for (lost, new) in [(4, 6), (5, 7)] {
@@ -221,7 +221,8 @@ async fn the_volume_grows_by_a_group_when_it_is_written_further() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_with_a_damaged_log_is_filled_and_counts_again() {
     let mut region = Region::start().await;
-    // Zone c then syncs each write by itself. Damage in its last batch would pass for a torn end.
+    // With zone b down, every write waits for zone c, which then syncs each in its own batch. Corruption in the last batch would
+    // look like a torn write.
     region.kill('b');
     let volume = region.open(1).await.unwrap();
     let volume = blocking(move || {
@@ -258,7 +259,7 @@ async fn a_copy_with_a_damaged_log_is_filled_and_counts_again() {
     region.wait_for(is_whole, 'c').await;
     drop(next);
     region.kill('a');
-    // Zone b alone is no quorum: the damaged copy counts, and has everything.
+    // Zone b alone is no quorum. So recovery succeeds only if the formerly damaged copy counts again, and has all records.
     let last = region.open(3).await.unwrap();
     blocking(move || {
         for page in 0..40 {

@@ -1,4 +1,4 @@
-//! A volume's log, read beside its writers, fills another volume up to any point of it.
+//! Tests that a volume's log, read while its writers run, can restore another volume to any LSN.
 
 use std::sync::Arc;
 use std::time::Duration;

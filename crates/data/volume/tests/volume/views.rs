@@ -1,4 +1,4 @@
-//! Reading a volume beside its writer, without one, and with read-ahead.
+//! Tests of volume snapshots (views): while a writer runs, without a writer, and with read-ahead.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -59,7 +59,7 @@ async fn what_was_acknowledged_is_found_where_nobody_writes_and_nobody_was_told(
         }
     })
     .await;
-    // The view fenced nobody, so the next writer can open the volume.
+    // The read-only snapshot fenced no writer, so the next writer can open the volume.
     let next = region.open(2).await.unwrap();
     blocking(move || put(&next, 1, b"more")).await;
 }

@@ -15,7 +15,7 @@ fn segments() -> Vec<Segment> {
     (0..6).map(|_| empty()).collect()
 }
 
-/// Runs the recovery against these copies until nothing changes; copies that lack records pull from one another.
+/// Runs a writer's recovery against these segments until nothing changes. Segments that lack records pull them from one another.
 fn talk(opening: &mut Opening, segments: &mut [Segment], copies: &[u32]) {
     for _ in 0..4 {
         for (index, copy, wanted) in opening.wanted() {
@@ -72,7 +72,7 @@ fn new_writer_keeps_what_was_acknowledged_and_cuts_at_the_last_consistency_point
     let kept = write(&mut first, &mut segments, &[0, 1, 2, 3], true);
     assert_eq!(first.vdl(), kept);
     write(&mut first, &mut segments, &[0, 1], false);
-    // Copies 0 and 1 are gone; 2 and 3 have what was acknowledged, 4 and 5 nothing.
+    // Copies 0 and 1 are lost. Copies 2 and 3 have the acknowledged records, and 4 and 5 have none.
     let opening = open(2, &mut segments, &[2, 3, 4, 5]);
     assert!(opening.finished().is_none(), "two copies are not filled");
     let history = opening.decided.clone().unwrap();
@@ -134,7 +134,7 @@ fn a_recovery_that_died_half_way_is_overruled() {
     let mut first = open(1, &mut segments, &all).finished().unwrap();
     write(&mut first, &mut segments, &all, true);
     let tail = write(&mut first, &mut segments, &[0], true);
-    // The second writer does not see copy 0, truncates the log below `tail`, and has one copy alone adopt that.
+    // The second writer cannot reach copy 0, and so truncates the log below `tail`. Only copy 5 adopts that truncation.
     let mut second = Opening::begin(VolumeEpoch(2), GroupSizes::even(100), group());
     let sealing = second.wanted();
     for (index, copy, wanted) in sealing.into_iter().filter(|(_, copy, _)| *copy > 0) {
@@ -149,7 +149,8 @@ fn a_recovery_that_died_half_way_is_overruled() {
         unreachable!()
     };
     segments[5].adopt(&adopt).unwrap();
-    // The third writer sees copy 0, and not copy 5.
+    // The third writer's recovery reaches copy 0, which has the last record. It misses copy 5, which alone adopted that record's
+    // truncation.
     let third = open(3, &mut segments, &[0, 1, 2, 3]);
     assert_eq!(third.decided.as_ref().unwrap().last().unwrap().at, tail);
     let adopt = Adopt {
@@ -170,7 +171,7 @@ fn a_writer_that_was_replaced_gets_no_quorum_of_copies_put_in_since() {
     let mut first = open(1, &mut segments, &[0, 1, 2, 3, 4, 5])
         .finished()
         .unwrap();
-    // Copies 2 and 3 do not hear of the second writer; the others are replaced while the group has no records.
+    // The second writer does not fence copies 2 and 3. It then replaces other copies while the protection group has no records.
     let mut second = open(2, &mut segments, &[0, 1, 4, 5]).finished().unwrap();
     let mut membership = Membership::first();
     for (suspect, copy) in [(4, 6), (5, 7)] {

@@ -17,7 +17,7 @@ use crate::store::error::StoreError;
 pub(in crate::store) struct Batch {
     /// The index rows other than page versions.
     pub(super) rows: OwnedWriteBatch,
-    /// Versions to write, or with `None` to remove.
+    /// The page versions to write; `None` removes a version.
     pub(super) versions: BTreeMap<VersionKey, Option<Page>>,
 }
 
@@ -50,7 +50,8 @@ impl PageStore {
         let mut pages = Vec::new();
         let mut replaced = Vec::new();
         for (key, page) in versions {
-            // Looked up here, under the lock: the page may have moved since the caller saw it.
+            // Look up the old version's address here, under the lock: space reclamation may have moved the page since the caller
+            // saw it.
             if let Some(Stored::At(old)) = self.version(key)?.map(|version| version.stored) {
                 replaced.push(old);
             }

@@ -34,7 +34,7 @@ pub(super) struct Page {
 }
 
 impl Page {
-    /// Appends the page, encrypted, and returns the checksum for its row.
+    /// Appends the encrypted page to `out`, and returns the checksum to store in its index row.
     fn put(&self, out: &mut Vec<u8>, key: &VersionKey, cipher: &Cipher) -> u64 {
         if let Some(old) = self.moved_from.filter(|old| old.is_encrypted) {
             out.put_slice(&self.bytes);
@@ -96,7 +96,7 @@ pub(super) struct FileUsage {
     pub(super) live: Live,
     /// Whether corruption keeps some of the file's live pages from being moved. The file then stays until they are replaced.
     pub(super) is_stuck: bool,
-    /// Whether the migration has found the file to be encrypted.
+    /// Whether the migration to encryption at rest has found this page file to be encrypted already.
     is_known_encrypted: bool,
 }
 
@@ -121,7 +121,7 @@ impl PageFolder {
         self.path.join(format!("{file:08x}{SUFFIX}"))
     }
 
-    /// A page; none if its file is gone, too short or damaged.
+    /// Reads a page from its page file; none if the file is missing, too short or corrupt.
     pub(super) fn read(&self, key: &VersionKey, address: Address) -> io::Result<Option<Bytes>> {
         let mut bytes = vec![0; address.stored_bytes];
         let file = File::open(self.path(address.file));
@@ -147,7 +147,7 @@ impl PageFolder {
         }
     }
 
-    /// The key, offset and bytes of each entry, up to the first one that is cut off.
+    /// The key, offset and bytes of each entry of a page file, up to the first truncated entry.
     pub(super) fn entries(&self, file: u32) -> io::Result<Vec<(VersionKey, u64, Bytes)>> {
         let all = match fs::read(self.path(file)) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => Bytes::new(),
@@ -201,7 +201,7 @@ impl PageFiles {
         })
     }
 
-    /// The file that still takes pages.
+    /// The number of the page file that is open for appends.
     pub(super) fn newest(&self) -> Option<u32> {
         self.newest.as_ref().map(|(number, _)| *number)
     }

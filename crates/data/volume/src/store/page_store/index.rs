@@ -1,4 +1,4 @@
-//! The index of pages: their versions, and the segments and layers that they belong to.
+//! The page store's index: page versions, and the segments and copy-on-write layers that they belong to.
 
 use std::collections::HashSet;
 use std::path::Path;
@@ -26,7 +26,7 @@ use crate::store::options::Options;
 /// The memtable size of the page index. It holds many of the small rows, and bounds the journal that a start replays.
 const MEMTABLE_BYTES: u64 = 16 << 20;
 
-/// Rows that are removed with one batch, at most.
+/// Maximum index rows removed in one batch.
 const REMOVED_ROWS_MAX: usize = 4_096;
 
 /// The stored metadata of a segment.
@@ -44,13 +44,13 @@ pub(in crate::store) struct Meta {
 pub(in crate::store) struct SupersededKey([u8; 29]);
 
 impl SupersededKey {
-    /// The lower bound of the keys of a layer's versions that were superseded at `by` or later.
+    /// The first possible index key for a copy-on-write layer's page versions that were superseded at the LSN `by` or later.
     pub(in crate::store) fn first(number: u32, by: Lsn) -> SupersededKey {
         SupersededKey(superseded_key(number, by, PageId(0), Lsn(0)))
     }
 }
 
-/// The result of one scan for superseded versions.
+/// The result of one garbage collection scan for superseded page versions.
 #[derive(Default)]
 pub(in crate::store) struct Removed {
     pub(in crate::store) rows: usize,
@@ -64,10 +64,10 @@ pub(in crate::store) struct PageStore {
     pub(super) rows: Keyspace,
     pub(super) folder: PageFolder,
     files: Mutex<PageFiles>,
-    /// Held for writing while a batch enters the database row by row.
+    /// Write-locked while a batch's rows are applied to the page index, so that no snapshot sees half a batch.
     pub(super) applying: RwLock<()>,
-    /// The migration's cursor: the last page version known to be in storage format 2; none once all are. Held while space is
-    /// reclaimed.
+    /// The cursor of the migration to storage format 2: the last page version known to be converted; none once all are. Locked
+    /// while space is reclaimed.
     pub(super) migrated_to: Mutex<Option<VersionKey>>,
 }
 
@@ -94,7 +94,7 @@ impl PageStore {
         }
         let folder = PageFolder::open(&folder.join("page-files"), options.cipher.clone())?;
         let files = PageFiles::open(folder.clone(), options.page_file_bytes, live)?;
-        // Only format 1 kept values apart from their keys.
+        // Only storage format 1 used the database's key-value separation, so that identifies an old store.
         let migrates = rows.is_kv_separated() && !rows.contains_key([MIGRATED])?;
         Ok(PageStore {
             db,
@@ -122,7 +122,8 @@ impl PageStore {
         or_damaged(key, value.map(|value| Version::decode(key, &value?)))
     }
 
-    /// A version's bytes, without the zeros at their end. `BadPage` if they are damaged, `TooOld` if it was removed meanwhile.
+    /// Reads a page version's bytes, without trailing zeros. Fails with `BadPage` if they are corrupt, and `TooOld` if the version
+    /// was removed meanwhile.
     pub(in crate::store) fn content(
         &self,
         segment: &SegmentId,
@@ -237,8 +238,8 @@ impl PageStore {
         batch.rows.insert(&self.rows, key, value);
     }
 
-    /// Scans up to `rows_max` versions from `from` on that are superseded by one at or below `kept.oldest`, and removes those
-    /// that nobody sees.
+    /// Garbage-collects page versions: scans up to `rows_max` from `from` on that were superseded at or below `kept.oldest`.
+    /// Removes those that no reader can see.
     pub(in crate::store) fn remove_superseded(
         &self,
         batch: &mut Batch,
@@ -263,7 +264,7 @@ impl PageStore {
             let by = Lsn(number_at(&key, 5));
             let page = PageId(number_at(&key, 13));
             let version = Lsn(number_at(&key, 21));
-            // A version marked as superseding itself is a zero page. It is needed only while it masks older versions.
+            // A page version marked as superseding itself is an all-zero page. It is needed only while it masks older versions.
             let is_seen = match by == version {
                 true => self.is_hiding(number, page, version, &seen)?,
                 false => kept.needs(version, by),
@@ -311,7 +312,7 @@ impl PageStore {
         Ok(content.and_then(|bytes| postcard::from_bytes(bytes).ok()))
     }
 
-    /// Stores a segment's list of layers, and registers each of them as a layer.
+    /// Stores a segment's stack of copy-on-write layers, and registers each layer's number.
     pub(in crate::store) fn put_layers(&self, batch: &mut Batch, number: u32, layers: &Layers) {
         let key = numbered_key(LAYERS, number);
         let content = postcard::to_stdvec(layers).expect("a row of numbers encodes");
@@ -359,7 +360,7 @@ impl PageStore {
         self.commit(batch)
     }
 
-    /// Removes a layer's pages, and then the layer's own row.
+    /// Removes a copy-on-write layer's pages, and then the layer's own index row.
     pub(in crate::store) fn remove_layer(&self, layer: u32) -> Result<(), StoreError> {
         self.remove_pages(layer)?;
         Ok(self.rows.remove(numbered_key(LAYER, layer))?)
@@ -383,7 +384,7 @@ impl PageStore {
         Ok(())
     }
 
-    /// Flips a bit of a stored version, beneath its checksum.
+    /// Corrupts a stored page version by flipping a bit, without updating its checksum.
     #[cfg(test)]
     pub(in crate::store) fn damage(&self, number: u32, page: PageId, lsn: Lsn) {
         let key = version_key(number, page, lsn);
@@ -402,7 +403,7 @@ impl PageStore {
         self.damage_row(&numbered_key(META, number));
     }
 
-    /// Flips a bit in a segment's stored list of layers.
+    /// Corrupts a segment's stored list of copy-on-write layers by flipping a bit.
     #[cfg(test)]
     pub(in crate::store) fn damage_layers(&self, number: u32) {
         self.damage_row(&numbered_key(LAYERS, number));
@@ -416,7 +417,7 @@ impl PageStore {
     }
 }
 
-/// A row that fails the database's own checksum is a damaged version.
+/// Reports an index row that fails the database's own checksum as a corrupt page version.
 fn or_damaged(
     key: VersionKey,
     found: Option<Result<Version, StoreError>>,

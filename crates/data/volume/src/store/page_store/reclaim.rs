@@ -70,7 +70,7 @@ impl PageStore {
         Ok(())
     }
 
-    /// Refuses work that can wait, if the disk has no space for it.
+    /// Fails if the disk lacks this many free bytes. Only work that can be postponed checks this.
     pub(in crate::store) fn check_space(&self, bytes: u64) -> Result<(), StoreError> {
         if quorate_journal::free_bytes(&self.folder.path)? < bytes {
             return Err(StoreError::Refused("the disk is too full"));
@@ -151,7 +151,7 @@ impl PageStore {
     /// Forces a compaction to free the inline pages of format 1. The small rows of later formats seldom trigger one.
     fn drop_old_values(&self) -> Result<(), StoreError> {
         self.rows.rotate_memtable_and_wait()?;
-        // The first pass finds the values stale, and the second drops their files.
+        // Compact twice: the first compaction finds the separately stored values stale, and the second deletes their files.
         self.rows.major_compact()?;
         self.rows.major_compact()?;
         Ok(())

@@ -35,7 +35,7 @@ const HEADER_BYTES: usize = 9;
 
 pub(super) type VersionKey = [u8; 21];
 
-/// Where a compressed page lies.
+/// The location of a compressed page in the page files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Address {
     pub(super) file: u32,
@@ -44,7 +44,7 @@ pub(super) struct Address {
     pub(super) plain_bytes: usize,
     /// The xxh3 of the stored bytes.
     pub(super) checksum: u64,
-    /// Whether the page is encrypted, as the row's format byte says.
+    /// Whether the page is encrypted, according to the format byte of its index row.
     #[serde(skip)]
     pub(super) is_encrypted: bool,
 }
@@ -62,7 +62,7 @@ pub(super) enum Stored {
 pub(in crate::store) struct Version {
     pub(in crate::store) page: PageId,
     pub(in crate::store) lsn: Lsn,
-    /// Bytes before compression, without the zeros at the end.
+    /// The page version's uncompressed length, without trailing zeros.
     pub(in crate::store) len: u64,
     pub(super) key: VersionKey,
     pub(super) stored: Stored,

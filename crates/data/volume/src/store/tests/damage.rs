@@ -1,4 +1,4 @@
-//! Torn ends, and bits that flip in the log.
+//! Tests of torn writes at the log's end, and of bit flips inside it.
 
 use std::fs;
 use std::os::unix::fs::FileExt;
@@ -13,7 +13,7 @@ use super::super::{Damage, Options, SegmentStore, StoreError};
 use super::fixture::*;
 use crate::protocol::{Lsn, PageId};
 
-/// Where `wanted` stands in the newest log file.
+/// The offset of the text `wanted` in the newest log file.
 fn place(file: &[u8], wanted: &str) -> usize {
     let file = super::opened::opened(file);
     let mut windows = file.windows(wanted.len());
@@ -22,7 +22,7 @@ fn place(file: &[u8], wanted: &str) -> usize {
         .unwrap()
 }
 
-/// Three batches; each ends with a record of segment 1.
+/// A store whose log has three batches. Each ends with a record of segment 1.
 fn three_batches() -> Fixture {
     let mut fixture = Fixture::with(Options {
         log_file_bytes: 4_096,
@@ -102,7 +102,7 @@ fn goes_on_where_it_was_cut(fixture: &Fixture, torn: &[u8], wanted: [u64; 2]) {
 /// A segment's LSNs, state and damage.
 type Findings = (Vec<u64>, Option<Bytes>, Option<Damage>);
 
-/// Flips a bit, opens three times, and returns what was reported each time.
+/// Flips a bit in the log, opens the store three times, and returns the segments' state from each opening.
 fn after_a_flip(fixture: &Fixture, at: usize) -> Vec<Vec<Findings>> {
     let after = tempfile::tempdir().unwrap();
     copy_folder(fixture.folder.path(), after.path());
@@ -158,7 +158,8 @@ fn no_flipped_bit_goes_unnoticed() {
     let file = log_files(fixture.folder.path()).pop().unwrap();
     let whole = fs::read(&file).unwrap();
     let third = place(&whole, "r1-2") + 4;
-    // Everything before the last batch was confirmed. Zeros after the header's checksum mean nothing.
+    // Flip bits in all that precedes the last batch, since that was acknowledged. Skip the zero padding after the file header's
+    // checksum.
     for at in (0..28).chain(64..third) {
         let bit = at % 8;
         let folder = tempfile::tempdir().unwrap();

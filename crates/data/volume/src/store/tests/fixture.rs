@@ -61,7 +61,7 @@ impl Fixture {
         found
     }
 
-    /// Appends and waits.
+    /// Appends entries to the store's log, and waits until they are synced.
     pub(super) fn append(&self, entries: Vec<Entry>) {
         let position = self.store().append(entries).unwrap();
         self.store().synced_blocking(position).unwrap();
@@ -137,7 +137,7 @@ pub(super) fn discard(copy: u32, above: u64, below_epoch: u64) -> Entry {
     }
 }
 
-/// A record of epoch 1 that follows the LSN before it.
+/// Builds a log record of epoch 1 whose predecessor is `lsn - 1`.
 pub(super) fn record(copy: u32, lsn: u64, page: u64, change: Change) -> Entry {
     record_of_epoch(copy, lsn, 1, page, change)
 }

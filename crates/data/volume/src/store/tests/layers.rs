@@ -106,7 +106,7 @@ fn a_copy_has_the_pages_and_each_goes_its_own_way() {
 fn what_two_share_stays_until_both_are_gone() {
     let mut fixture = Fixture::new();
     forked(&fixture);
-    // Three layers: the shared one, and one for each segment.
+    // There are three copy-on-write layers: the shared one, and a writable one for each segment.
     assert_eq!(layers(&fixture), 3);
     fixture.append(vec![record(1, 5, 1, image("mine")), drop_of(0)]);
     fixture.store().truncate_log().unwrap();

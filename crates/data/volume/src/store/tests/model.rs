@@ -14,7 +14,7 @@ const PAGES: [u64; 4] = [0, 1, 7, (1 << 44) - 1];
 
 #[derive(Debug, Clone)]
 enum Step {
-    /// The next record; the LSN skips some.
+    /// Appends a segment's next log record, after skipping `skip` LSNs.
     Write {
         copy: u32,
         skip: u64,
@@ -34,22 +34,22 @@ enum Step {
         copy: u32,
         up_to_share: u64,
         keep_share: u64,
-        /// Chooses one more read point below the retained range.
+        /// Optionally pins one more LSN for reading, below the range of LSNs that all stay readable.
         point_share: Option<u64>,
-        /// Whether the earlier read points are released.
+        /// Whether the LSNs that were pinned for reading earlier are released.
         lets_go: bool,
     },
     Truncate,
     Reclaim,
     Reopen,
-    /// Continues on a copy of the folder, as after a power cut.
+    /// Simulates a power cut, by reopening the store from a copy of its folder.
     PowerCut,
     Read {
         copy: u32,
         page: usize,
         share: u64,
     },
-    /// Makes a segment anew as a copy of another one that shares its pages.
+    /// Recreates a segment as a copy-on-write clone of another.
     Fork {
         from: u32,
         by: u32,
@@ -111,7 +111,7 @@ impl Model {
         self.records.keys().next_back().copied().unwrap_or(0)
     }
 
-    /// The LSN that lies `share` quarters of the way from `from` to the last one.
+    /// The LSN that is `share` quarters of the way from `from` to the segment's last LSN.
     fn share(&self, from: u64, share: u64) -> u64 {
         from + (self.last().max(from) - from) * share / 4
     }
@@ -130,7 +130,7 @@ impl Model {
 struct World {
     fixture: Fixture,
     models: Vec<Model>,
-    /// Whether segments have shared pages.
+    /// Whether the test has cloned any segment, so that pages were shared.
     forked: bool,
 }
 
@@ -367,7 +367,7 @@ proptest! {
         }
         world.check_all();
         world.run(Step::Reopen);
-        // Whatever happened, each page's space is counted right, but for pages that were shared.
+        // After any sequence of operations, the reported page bytes must match the model, unless clones shared pages.
         for copy in 0..COPIES {
             let last = world.models[copy as usize].last();
             world.fixture.coalesce(copy, last, last);

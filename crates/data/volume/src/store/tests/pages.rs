@@ -36,7 +36,7 @@ fn pages_are_read_at_each_lsn_that_is_kept() {
         assert_eq!(found[0].oldest, Lsn(2));
         assert_eq!(found[0].headers.len(), 1);
     }
-    // Nothing is left to coalesce, but the readers have moved on.
+    // No records are left to coalesce, but the oldest readable LSN advances, so old page versions are dropped.
     assert_eq!(fixture.coalesce(0, 5, 5), 5);
     assert!(too_old(&fixture, 0, 4));
     assert_eq!(fixture.read(0, 0, 5), page(""));

@@ -1,4 +1,4 @@
-//! Page files give their space back.
+//! Tests that page files release the disk space of obsolete pages.
 
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_128;

@@ -1,4 +1,4 @@
-//! The log stays short, whatever happens in between.
+//! Tests that log truncation keeps the store's log short, also when it is interrupted.
 
 use super::super::{Entry, Following};
 use super::fixture::*;
@@ -90,7 +90,7 @@ fn records_that_wait_are_not_carried_round_and_round() {
 #[test]
 fn a_truncation_may_end_at_any_step() {
     let mut stopped = 0;
-    // Removing a file takes six steps, so a stride of five interrupts each kind of step.
+    // Removing a log file has six points for fault injection, so a stride of five hits each kind of point.
     for step in (1..=8).chain((9..90).step_by(5)) {
         let mut fixture = Fixture::small();
         begin(&fixture);

@@ -205,7 +205,7 @@ impl Region {
         self.run(&id).await;
     }
 
-    /// All nodes end at once, and are started again.
+    /// Simulates a simultaneous crash of all nodes, and restarts them.
     pub(crate) async fn restart(&mut self) {
         for zone in ZONES {
             self.kill(zone);
@@ -225,7 +225,7 @@ impl Region {
         tokio::time::timeout(DEADLINE, opening).await.unwrap()
     }
 
-    /// Another volume on the same nodes, with as many groups.
+    /// Creates another volume on the same nodes, with the same number of protection groups.
     pub(crate) async fn other_volume(&self) -> Layout {
         let layout = Layout {
             volume: VolumeId(String::from("cluster-OTHER")),
@@ -370,7 +370,7 @@ impl Region {
         }
     }
 
-    /// From their next start on nodes keep no log beyond what they need.
+    /// Makes the nodes retain no obsolete log, from their next start on.
     pub(crate) fn keep_little_log(&mut self) {
         self.options.log_bytes_kept = 0;
         self.options.log_file_bytes = 4 << 10;
@@ -384,7 +384,7 @@ impl Region {
         node.folder = tempfile::tempdir().unwrap();
     }
 
-    /// Flips a bit of the first place in a folder of a zone's node that holds this text. The node must not run.
+    /// Flips a bit at the first occurrence of this text in a folder of the zone's node. The node must be stopped.
     pub(crate) fn damage(&self, zone: char, folder: &str, text: &[u8]) {
         let node = &self.nodes[&self.id(zone)];
         assert!(node.running.is_none());
@@ -478,7 +478,7 @@ impl Region {
         self.arrange().await;
     }
 
-    /// Ends the replacement: the new copy stays.
+    /// Completes the replacement of a segment: the new copy stays, and the suspect copy leaves.
     pub(crate) async fn settle(&mut self) {
         let group = self.layout.groups.get_mut(&GroupIndex(0)).unwrap();
         group.membership = group.membership.settled(true).unwrap();
