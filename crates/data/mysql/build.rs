@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use compile::compile;
 
-/// The server modules of MySQL and MariaDB, each with the effect of its absence.
+/// Quorate's C plugins and preloaded libraries for MySQL and MariaDB, each with what users lose without it.
 const MODULES: [(&str, &str); 8] = [
     (
         "mariadb/quorate_limits",

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use compile::compile;
 
-/// Each module, and the files that make up its source, in this order.
+/// Each of Quorate's PostgreSQL extension libraries, with its source files in the order of concatenation.
 const MODULES: [(&str, &[&str]); 2] = [
     (
         "commit_guard",
@@ -74,7 +74,7 @@ fn read_part(part: &str) -> String {
     let text = fs::read_to_string(Path::new("module").join(part));
     let text = text.expect("the module's sources are there");
     match part.strip_suffix(".sql") {
-        // Rust escapes ASCII text as C does.
+        // Rust's `Debug` format escapes ASCII text as C does, so it gives a valid C string literal.
         Some(name) => format!("static const char {}[] = {text:?};\n", name.to_uppercase()),
         None => text,
     }

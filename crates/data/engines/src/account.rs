@@ -106,8 +106,8 @@ impl EngineAccount {
             uid: owners::IDS.start,
             ..self.clone()
         };
-        // Per-resource uids work only if they can reach the node's folder. An ancestor folder may be open only to its owner, the
-        // engines' shared account.
+        // Give each resource its own uid only if such uids can reach the node's folder. An ancestor folder may be open only to the
+        // engines' shared account, which owns it.
         confinement.mechanisms.accounts &=
             self.switches && resource.can_reach(&confinement.node).is_ok();
         self.confinement.insert(Arc::new(confinement)).mechanisms
@@ -117,7 +117,7 @@ impl EngineAccount {
         self.confinement.as_deref()
     }
 
-    /// Whether each resource has a user id of its own.
+    /// Whether each database or cache runs under an OS user id of its own.
     pub fn is_per_resource(&self) -> bool {
         self.confinement()
             .is_some_and(|confinement| confinement.mechanisms.accounts)
@@ -181,7 +181,7 @@ impl EngineAccount {
         self.switches.then_some((self.uid, self.gid))
     }
 
-    /// Gives one file or folder to the account; a symbolic link itself, not what it points to.
+    /// Makes the engine account the owner of one file or folder. Does not follow a symbolic link.
     pub fn chown(&self, path: &Path) -> io::Result<()> {
         if self.switches {
             std::os::unix::fs::lchown(path, Some(self.of(path).uid), Some(self.gid))?;
@@ -189,7 +189,7 @@ impl EngineAccount {
         Ok(())
     }
 
-    /// Gives `root` and everything below it to the account, without following symbolic links.
+    /// Makes the engine account the owner of `root` and everything below it, without following symbolic links.
     ///
     /// # Errors
     /// [`EngineError::Io`] with the path whose owner could not be changed.
@@ -225,7 +225,7 @@ impl EngineAccount {
         let failed = || EngineError::io(format!("make the folder {}", path.display()));
         make_open_dir(path).map_err(failed())?;
         self.adopt(path).map_err(failed())?;
-        // Per-resource accounts need group permission to traverse the parent of their own folders.
+        // If each database has its own OS account, those need group permission to traverse the folder that contains their folders.
         let holds_homes = self
             .confinement()
             .is_some_and(|of| of.mechanisms.accounts && path.parent() == Some(&of.node));
@@ -339,13 +339,14 @@ pub(crate) fn register(uid: u32, gid: u32) -> Result<(), EngineError> {
     create(&owners::name(uid), &options).map(drop)
 }
 
-/// Makes the account, unless another node of this machine has done so meanwhile.
+/// Creates an OS account with `useradd`, unless another node of this machine has done so meanwhile.
 fn create(name: &str, options: &[&str]) -> Result<User, EngineError> {
     let failed = |why: String| EngineError::Account {
         name: name.to_owned(),
         why,
     };
-    // If two run concurrently, the second `useradd` recreates the account, and orphans the uid that the first one assigned.
+    // Lock out other nodes. If two run `useradd` concurrently, the second recreates the account, and orphans the uid that the first
+    // assigned.
     let folder = File::open(USER_DATABASE_FOLDER);
     let locked = folder.and_then(|folder| folder.lock().map(|()| folder));
     let _one = locked.map_err(|error| failed(format!("{USER_DATABASE_FOLDER}: {error}")))?;

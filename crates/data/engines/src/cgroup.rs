@@ -16,7 +16,7 @@ pub use parent::{Unlimited, enable_limits};
 /// available.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct Limits {
-    /// Processors, as in 2.0.
+    /// The CPU limit, as a number of CPUs such as 2.0.
     pub cpu: Option<f64>,
     /// Bytes of memory.
     pub memory_bytes: Option<u64>,

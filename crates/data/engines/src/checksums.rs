@@ -16,7 +16,7 @@ pub struct Checksums {
     pub parts: Vec<Part>,
     /// Tables that could not be read, as they were locked or took too long.
     pub unread: BTreeSet<String>,
-    /// Whether this pass began with the first table, instead of resuming an earlier one.
+    /// Whether this checksum pass began with the first table, instead of resuming an earlier pass.
     pub is_from_start: bool,
     /// Where the next checksum pass resumes; none once the last table was read.
     pub next: Option<Rotation>,
@@ -44,14 +44,14 @@ pub struct Rotation {
     pub database: String,
     /// The table's name.
     pub table: String,
-    /// The first page or key of the table that is not read yet.
+    /// The table's first page or key that is not checksummed yet.
     pub from: Option<String>,
 }
 
-/// How a copy compares with its source.
+/// The result of comparing a restored database's table checksums with those of its source.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Comparison {
-    /// How many tables are equal, as far as they were read.
+    /// The number of tables whose checksums match, for the ranges that were read.
     pub equal: usize,
     /// The names of the tables that differ.
     pub different: BTreeSet<String>,

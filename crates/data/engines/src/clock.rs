@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use nix::time::{ClockId, clock_gettime};
 
-/// An instant of `CLOCK_BOOTTIME` after which something must no longer run.
+/// A lease deadline on `CLOCK_BOOTTIME`, after which an engine must no longer run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Deadline {
     boottime_ns: u64,

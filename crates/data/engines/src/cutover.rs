@@ -44,16 +44,16 @@ pub struct SequenceValue {
     pub is_called: bool,
 }
 
-/// The settings for logical replication from a deployment's blue server to its green one.
+/// The settings for logical replication from the blue server of a blue/green deployment to the green one.
 #[derive(Debug)]
 pub struct Subscription<'a> {
-    /// The blue writer.
+    /// The address of the writer on the blue side of a blue/green deployment.
     pub source: SocketAddr,
-    /// The position in the blue side's log at which the green copy diverged.
+    /// The position in the source's log at which the subscriber's physical copy diverged, and logical replication starts.
     pub fork: &'a Position,
-    /// The green side's resource id.
+    /// The resource id of the subscribing database, the green side of a blue/green deployment.
     pub owner: &'a str,
-    /// Whether changes must reach a standby before they are confirmed.
+    /// Whether the subscriber's standby must have a change before the subscriber confirms it to the source.
     pub has_standby: bool,
 }
 
@@ -72,13 +72,13 @@ pub trait Cutover: Send + Sync {
     /// Does work in advance, so that a writer's later demotion is quick.
     async fn prepare_demotion(&self) -> Result<(), EngineError>;
 
-    /// Sentences about everything that logical replication from this server would miss.
+    /// Lists everything that logical replication from this server would miss, one sentence each.
     async fn obstacles(&self, master_user: &str) -> Result<Vec<String>, EngineError>;
 
     /// Makes the server retain its changes from here on, for a logical replication subscriber.
     async fn publish(&self, master_user: &str) -> Result<(), EngineError>;
 
-    /// A position after every commit so far, which a subscriber will reach.
+    /// Returns a log position that follows every commit so far, and that a logical replication subscriber is sure to reach.
     async fn barrier(&self) -> Result<Position, EngineError>;
 
     /// The position in its former source's log at which this replica was promoted.
@@ -90,10 +90,10 @@ pub trait Cutover: Send + Sync {
         subscription: &Subscription<'_>,
     ) -> Result<Option<String>, EngineError>;
 
-    /// Whether this subscriber has committed everything before a barrier.
+    /// Whether this logical replication subscriber has committed all of its source's changes before the log position `barrier`.
     async fn has_applied(&self, barrier: &Position) -> Result<bool, EngineError>;
 
-    /// Removes what `publish` and `subscribe` created.
+    /// Removes the logical replication setup that `publish` and `subscribe` created.
     async fn unlink(&self) -> Result<(), EngineError>;
 
     /// Disconnects the clients of a server whose parameters already block writes. True once no client can write.
@@ -108,7 +108,7 @@ pub trait Cutover: Send + Sync {
     /// Takes a snapshot from which a table's checksum is computed later. Equal rows have equal checksums in every engine version.
     async fn snapshot(&self, table: &TableSpec) -> Result<PendingChecksum, EngineError>;
 
-    /// Computes a materialized view anew.
+    /// Refreshes a materialized view.
     async fn refresh(&self, view: &TableSpec) -> Result<(), EngineError>;
 
     /// The values of the sequences that logical replication does not carry.

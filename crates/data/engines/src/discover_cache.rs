@@ -17,12 +17,12 @@ pub enum RedisFlavour {
     Valkey,
 }
 
-/// A Redis or Valkey server that is also able to be a Sentinel.
+/// An installed Redis or Valkey server executable, which can also run as a Sentinel.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RedisInstall {
     /// Whether the server is Redis or Valkey.
     pub flavour: RedisFlavour,
-    /// As in `7.0.15`.
+    /// The server's version, as in `7.0.15`.
     pub version: String,
     /// The engine's executable.
     pub program: PathBuf,
@@ -41,7 +41,7 @@ impl RedisInstall {
 /// A Memcached server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemcachedInstall {
-    /// As in `1.6.18`.
+    /// The server's version, as in `1.6.18`.
     pub version: String,
     /// The engine's executable.
     pub program: PathBuf,
@@ -62,7 +62,7 @@ const MEMCACHED_PROGRAMS: [&str; 1] = ["memcached"];
 /// Where packages and images put a module with JSON commands, below `lib/redis` or `lib/valkey` of the server's prefix or of `/usr`.
 const JSON_MODULES: [&str; 3] = ["libjson.so", "modules/libjson.so", "modules/rejson.so"];
 
-/// The oldest major version that is run.
+/// The oldest supported major version of Redis or Valkey.
 const REDIS_MAJOR_MIN: u32 = 7;
 
 impl RedisInstall {
@@ -106,7 +106,7 @@ impl RedisInstall {
         modules.find(|module| self.place.is_file(module))
     }
 
-    /// Runs a program to learn its flavour and version; the error says why it cannot be used.
+    /// Runs a Redis or Valkey executable to learn its flavour and version. The error says why it cannot be used.
     fn open(place: &Place, program: PathBuf) -> Result<RedisInstall, String> {
         let shown = program.display();
         let text = said(place, &program).unwrap_or_default();
@@ -193,7 +193,7 @@ pub fn find_redis(configured: &[PathBuf]) -> Result<Vec<RedisInstall>, EngineErr
     Ok(found)
 }
 
-/// Every Memcached server, as [`find_redis`] looks for them.
+/// Finds every installed Memcached server, in the same folders as [`find_redis`].
 ///
 /// # Errors
 /// [`EngineError::ServerMissing`] when there is none; it names Debian's package.
@@ -204,7 +204,7 @@ pub fn find_memcached(configured: &[PathBuf]) -> Result<Vec<MemcachedInstall>, E
     Ok(found)
 }
 
-/// The programs of these names in an engine root (unpacked image), which this host's processor can run.
+/// Finds the executables with these names in an unpacked container image. Keeps those that this host's CPU can run.
 fn programs_inside(root: &EngineRoot, names: &[&str]) -> Result<Vec<PathBuf>, EngineError> {
     let places = ROOT_BINS.iter().map(Path::new);
     let programs = places.flat_map(|place| names.iter().map(|name| place.join(name)));
@@ -223,7 +223,7 @@ fn missing_unless(found: bool, server: &str, package: &str) -> Result<(), Engine
     found.then_some(()).ok_or_else(missing)
 }
 
-/// The programs of these names, each file once.
+/// Finds the executables with these names in the configured and standard folders, without duplicates.
 fn programs_in(configured: &[PathBuf], names: &[&str]) -> Vec<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
     let places = configured

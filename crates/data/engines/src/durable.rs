@@ -59,7 +59,7 @@ pub fn remove_tree(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Makes all that was written below a folder durable, with whatever else its file system holds.
+/// Makes all writes below a folder durable, by syncing its whole file system.
 pub fn sync_below(folder: &Path) -> io::Result<()> {
     Ok(nix::unistd::syncfs(File::open(folder)?)?)
 }

@@ -36,15 +36,15 @@ pub enum EngineError {
     Unreachable {
         /// The engine account.
         account: String,
-        /// The first folder that it may not enter.
+        /// The first ancestor folder that the engine account may not enter.
         blocking: PathBuf,
-        /// The path that was wanted.
+        /// The path that the engine needs to reach.
         path: PathBuf,
     },
     /// No usable PostgreSQL is installed.
     #[error("no PostgreSQL found: {detail}; install it with `apt-get install postgresql`")]
     NotInstalled {
-        /// The folders searched, and the parts missing there.
+        /// The folders that were searched for an installation, and what each lacked.
         detail: String,
     },
     /// A server is not installed.
@@ -54,15 +54,15 @@ pub enum EngineError {
     ServerMissing {
         /// The name of the missing server.
         server: String,
-        /// Debian's package.
+        /// The Debian package that provides the missing server.
         package: String,
     },
     /// An engine root (unpacked image) contains no runnable engine.
     #[error("`{root}` is not a usable root for engines: {why}")]
     Root {
-        /// The root's folder.
+        /// The folder of the unpacked container image.
         root: PathBuf,
-        /// Why the root is unusable.
+        /// Why the unpacked container image is unusable.
         why: String,
     },
     /// A setting's name or value cannot be written to a configuration file.
@@ -70,7 +70,7 @@ pub enum EngineError {
     Parameter {
         /// The setting's name.
         parameter: String,
-        /// Why it was refused.
+        /// Why the setting was refused.
         why: String,
     },
     /// Another live process serves this data folder.
@@ -90,7 +90,7 @@ pub enum EngineError {
     /// Another program listens on the engine's address.
     #[error("{address} is in use by another program: free the port or choose another")]
     PortInUse {
-        /// The address that was wanted.
+        /// The address on which the engine was to listen.
         address: SocketAddr,
     },
     /// The disk is full.
@@ -101,7 +101,7 @@ pub enum EngineError {
         /// The engine's error message.
         detail: String,
     },
-    /// The disk has no space for a second copy, and the current one must stay until the fresh one is complete.
+    /// The disk has no space for a second copy of the database, and the current copy must stay until the new one is complete.
     #[error(
         "no space for a fresh copy beside `{data}`, which stays until that is whole: it takes {needed_mib} MiB and \
          {free_mib} MiB are free. Free up space there"
@@ -109,7 +109,7 @@ pub enum EngineError {
     NoSpaceBeside {
         /// The data folder.
         data: PathBuf,
-        /// The space that the fresh copy needs.
+        /// The disk space that the new copy of the database needs.
         needed_mib: u64,
         /// The free space.
         free_mib: u64,
@@ -119,7 +119,7 @@ pub enum EngineError {
     ExitedEarly {
         /// The engine's exit status.
         exit: String,
-        /// The end of its log.
+        /// The last lines of the engine's log.
         log_tail: String,
     },
     /// The engine lives but does not accept connections in time.
@@ -129,19 +129,19 @@ pub enum EngineError {
         waited_ms: u64,
         /// The startup phase that the engine last reported.
         phase: String,
-        /// The end of its log.
+        /// The last lines of the engine's log.
         log_tail: String,
     },
     /// The engine is not running (any more).
     #[error("the engine is not running: {detail}")]
     NotRunning {
-        /// How it ended, or what was found gone.
+        /// How the engine exited, or what was found missing.
         detail: String,
     },
     /// The server's WAL or binlog has a gap, so a copy cannot catch up from it.
     #[error("{why}")]
     LogGap {
-        /// The cause of the gap.
+        /// The cause of the gap in the WAL or binlog.
         why: String,
     },
     /// A server could not apply an archived log.
@@ -157,7 +157,7 @@ pub enum EngineError {
         tool: &'static str,
         /// The tool's exit status.
         exit: String,
-        /// The end of what it printed.
+        /// The last lines of the tool's output.
         detail: String,
     },
     /// An operation timed out. Its outcome is unknown.
@@ -173,9 +173,9 @@ pub enum EngineError {
     Sql {
         /// The operation that failed.
         doing: String,
-        /// The server's message, or else the driver's.
+        /// The server's error message, or else that of the SQL client library.
         message: String,
-        /// The driver's error.
+        /// The SQL client library's error.
         source: Box<dyn Error + Send + Sync>,
     },
     /// A MariaDB server refused a statement, or the connection to it broke.
@@ -185,7 +185,7 @@ pub enum EngineError {
         doing: String,
         /// The server's error number, if the server refused.
         code: Option<u16>,
-        /// The driver's error.
+        /// The MySQL client library's error.
         source: Box<dyn Error + Send + Sync>,
     },
     /// A Redis server or Sentinel refused a command, or the connection to it broke.
@@ -193,7 +193,7 @@ pub enum EngineError {
     Redis {
         /// The operation that failed.
         doing: String,
-        /// The driver's error.
+        /// The Redis client library's error.
         source: redis::RedisError,
     },
     /// The engine or a tool answered something that this program does not understand.
@@ -239,7 +239,7 @@ impl EngineError {
         }
     }
 
-    /// Wraps a Redis driver error with the operation that failed.
+    /// Wraps an error of the Redis client library with the operation that failed.
     pub(crate) fn redis(doing: impl Into<String>) -> impl FnOnce(redis::RedisError) -> EngineError {
         let doing = doing.into();
         move |source| EngineError::Redis { doing, source }

@@ -51,7 +51,7 @@ impl TlsFiles {
         folders
     }
 
-    /// Writes the files, for `account` alone.
+    /// Writes the TLS certificate files, readable only by `account`.
     pub fn write(&self, account: &EngineAccount, pem: &TlsPem) -> Result<(), EngineError> {
         for (path, text) in [
             (&self.ca, &pem.ca),
@@ -72,12 +72,11 @@ pub struct EngineFolder {
 }
 
 impl EngineFolder {
-    /// The layout below `root`; `socket_name` is the longest name that the engine puts in the socket's folder.
-    /// Touches nothing.
+    /// Computes an engine's paths below `root`, without I/O. `socket_name` is the longest name that the engine puts in its socket
+    /// folder.
     ///
     /// # Errors
-    /// [`EngineError::Io`] when the current folder is unknown and `root` is relative, or when the
-    /// socket's path would be too long.
+    /// [`EngineError::Io`] when the current folder is unknown and `root` is relative, or when the socket's path would be too long.
     pub fn new(
         root: &Path,
         account: &EngineAccount,
@@ -117,7 +116,7 @@ impl EngineFolder {
         self.root.join("guard.lock")
     }
 
-    /// The certificate files of one side: `server` or `client`.
+    /// The TLS certificate files for one role: `side` is `server` or `client`.
     pub fn tls(&self, side: &str) -> TlsFiles {
         let folder = self.root.join("tls");
         TlsFiles {
@@ -140,11 +139,10 @@ impl EngineFolder {
         group_name(&self.root)
     }
 
-    /// Makes the folders, owned by `account`, and checks that it can reach them.
+    /// Creates the engine's folders, owned by `account`, and checks that the account can reach them.
     ///
     /// # Errors
-    /// [`EngineError::Unreachable`] names the folder above that shuts the account out;
-    /// [`EngineError::Io`].
+    /// [`EngineError::Unreachable`] names the ancestor folder that the account cannot enter; [`EngineError::Io`].
     pub fn prepare(&self, account: &EngineAccount) -> Result<(), EngineError> {
         account
             .adopt(&self.root)

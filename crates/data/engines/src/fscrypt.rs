@@ -26,17 +26,17 @@ const BY_IDENTIFIER: u32 = 2;
 /// A buffer for the argument of any of the ioctls. The largest is `fscrypt_add_key_arg`: 80 bytes and the key.
 type Argument = [u8; 80 + size_of::<FolderKey>()];
 
-/// The key of a folder.
+/// A folder's fscrypt master key.
 pub type FolderKey = [u8; 64];
 
 /// A folder's encryption state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FolderEncryption {
-    /// Everything in it is encrypted.
+    /// All files in the folder are encrypted.
     Encrypted,
     /// The folder is not encrypted, though its file system can encrypt an empty folder.
     Plain,
-    /// Its file system or the kernel cannot encrypt.
+    /// The folder's file system or the kernel does not support fscrypt.
     Unsupported,
 }
 
@@ -82,7 +82,7 @@ pub fn encryption_of(folder: &Path) -> io::Result<FolderEncryption> {
     ) {
         Ok(_) => Ok(FolderEncryption::Encrypted),
         Err(Errno::ENODATA) => Ok(FolderEncryption::Plain),
-        // File systems and sandboxes differ in how they refuse a request that they do not know.
+        // File systems and sandboxes return different error numbers for an ioctl that they do not support.
         Err(
             Errno::EOPNOTSUPP
             | Errno::ENOTTY
@@ -112,7 +112,7 @@ pub fn forget_key(on: &Path, key: &FolderKey) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns the key's identifier. The kernel may have the key already.
+/// Adds an fscrypt key to the file system of `on`, and returns the key's identifier. The kernel may have the key already.
 fn add_key(on: &File, key: &FolderKey) -> io::Result<Vec<u8>> {
     let size = (key.len() as u32).to_ne_bytes();
     let answer = ask(

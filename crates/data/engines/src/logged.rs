@@ -10,7 +10,7 @@ use crate::wal_position::{TimelineId, WalPosition};
 /// A byte range of one WAL or binlog file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogPart {
-    /// The file name under which the part is restored.
+    /// The file name under which this range of the WAL or binlog is restored.
     pub name: String,
     /// The file's current path.
     pub path: PathBuf,
@@ -25,7 +25,7 @@ pub struct LogPart {
 pub struct Logged<P> {
     /// The byte ranges of log files, in order.
     pub parts: Vec<LogPart>,
-    /// The log position at which the parts end.
+    /// The log position at the end of the last byte range.
     pub end: P,
     /// If a new primary's log begins here: the engine's position at which the previous primary's log was abandoned.
     pub left_at: Option<u64>,
@@ -46,7 +46,7 @@ impl<P> Logged<P> {
 /// A WAL position with its timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WalPlace {
-    /// The timeline in whose files it lies.
+    /// The timeline whose WAL files contain the position.
     pub timeline: TimelineId,
     /// The LSN.
     pub position: WalPosition,
@@ -57,9 +57,9 @@ pub struct WalPlace {
 pub struct BinlogPlace {
     /// The name of the database copy that wrote the binlog. Each copy has a binlog of its own.
     pub copy: String,
-    /// The log's file.
+    /// The binlog file's name.
     pub file: String,
-    /// The position in it.
+    /// The byte offset in the binlog file.
     pub position: u64,
     /// The number of a transaction at or before the position.
     pub transaction: u64,

@@ -23,7 +23,7 @@ pub struct LogTail {
 }
 
 impl LogTail {
-    /// Opens the log for appending, for an engine that runs as `account`. One that has grown too large loses its beginning.
+    /// Opens the log for appending, for an engine that runs as `account`. An oversized log loses its beginning.
     pub fn open(path: &Path, account: &EngineAccount) -> Result<(File, LogTail), EngineError> {
         let failed = || EngineError::io(format!("open {}", path.display()));
         let file = Self::create(path, account).map_err(failed())?;
@@ -64,7 +64,7 @@ impl LogTail {
         String::from_utf8_lossy(&bytes).trim().to_owned()
     }
 
-    /// Turns an engine's early end into the most telling error.
+    /// Chooses the most specific error for an engine that exited during startup, from the end of its log.
     pub(crate) fn explain(&self, exit: String, data: &Path, listen: SocketAddr) -> EngineError {
         let log_tail = self.read();
         if let Some(line) = log_tail.lines().find(|line| line.contains(NO_SPACE)) {

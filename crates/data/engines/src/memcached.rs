@@ -26,38 +26,38 @@ use crate::strays;
 const SOCKET_NAME: &str = "server.sock";
 const POLL_PAUSE: Duration = Duration::from_millis(10);
 const ANSWER_WAIT: Duration = Duration::from_secs(2);
-/// Open files that Memcached has besides its connections, generously.
+/// A generous allowance for the file descriptors that Memcached needs besides its connections.
 const OWN_FILES: u64 = 200;
 /// Lines of statistics that are read at most.
 const STAT_LINES_MAX: usize = 500;
 
-/// The program, account and supervisor program that all Memcached nodes of a host share.
+/// The Memcached executable, OS account and supervisor program that all Memcached nodes of a host share.
 #[derive(Debug, Clone)]
 pub struct MemcachedHost {
     /// The engine's executable.
     pub install: MemcachedInstall,
     /// The OS account that the server runs as.
     pub account: EngineAccount,
-    /// The guard that supervises the server.
+    /// The supervisor program under which the server runs.
     pub guard: GuardProgram,
 }
 
 /// A Memcached server's startup settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemcachedConfig {
-    /// Where it listens.
+    /// The address on which the server listens.
     pub listen: SocketAddr,
     /// Memory for items, in megabytes.
     pub memory_mb: u64,
-    /// Clients at a time; fewer where the host does not allow a process so many open files.
+    /// Maximum concurrent clients. It is lowered if the host's limit on open files requires that.
     pub connections_max: u64,
-    /// Arguments that parameter groups ask for.
+    /// Extra command-line arguments, derived from the parameter group.
     pub arguments: Vec<String>,
     /// Whether our proxy (the front) listens on the server's port. The server itself then has only a Unix socket.
     pub is_fronted: bool,
 }
 
-/// One node's server, running or not.
+/// The Memcached server of one cache node, running or not.
 #[derive(Debug, Clone)]
 pub struct MemcachedServer {
     host: MemcachedHost,
@@ -67,18 +67,18 @@ pub struct MemcachedServer {
 /// A started server.
 #[derive(Debug)]
 pub struct RunningMemcached {
-    /// The connections that `stats` has made.
+    /// The number of connections opened so far to read the server's statistics.
     polls: AtomicU64,
     process: EngineProcess,
     listen: SocketAddr,
     socket: Option<PathBuf>,
 }
 
-/// The whole numbers of a server's `stats`, by their names.
+/// The integer values of Memcached's `stats` output, by name.
 pub type MemcachedStats = std::collections::BTreeMap<String, u64>;
 
 impl MemcachedServer {
-    /// A server on the folder at `root`. Touches nothing.
+    /// Describes a Memcached server in the folder `root`, without I/O.
     ///
     /// # Errors
     /// [`EngineError::Io`] when the current folder is unknown and `root` is relative.
@@ -235,7 +235,8 @@ impl RunningMemcached {
     }
 }
 
-/// Connections for which the host allows a process enough open files. Memcached does not start when it gets too few.
+/// The most connections that the host's limit on open files allows. Memcached does not start if it cannot get enough file
+/// descriptors.
 fn connections_limit() -> u64 {
     getrlimit(Resource::RLIMIT_NOFILE)
         .map_or(u64::MAX, |(_, hard)| hard.saturating_sub(OWN_FILES).max(1))

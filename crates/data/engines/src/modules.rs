@@ -1,4 +1,4 @@
-//! The folder of the extra modules that servers load, shared by all servers of a node.
+//! The folder of Quorate's plugins and shared libraries for database servers, shared by all servers of a node.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 
 use crate::account::make_open_dir;
 
-/// Paths whose failure was already logged.
+/// The paths of the server plugins whose failure was already logged.
 static COMPLAINTS: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
 /// Creates the modules folder. It is world-readable, but only the node's account may write it, since servers execute its files.

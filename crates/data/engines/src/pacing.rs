@@ -19,10 +19,10 @@ const PAUSE: Duration = Duration::from_millis(20);
 const STEP_BYTES: u64 = 4 << 20;
 const FREED_BYTES: u64 = 64 << 20;
 
-/// How much of each large file is synced.
+/// The number of bytes of each large file that are already fsynced.
 type Synced = HashMap<PathBuf, u64>;
 
-/// Runs `filling`, and syncs the files below `folder` as they grow. The programs that copy a server sync only at their end.
+/// Runs `filling`, and fsyncs the files below `folder` as they grow. Database backup tools would sync only at their end.
 pub async fn write_behind<T>(
     folder: &Path,
     filling: impl Future<Output = Result<T, EngineError>>,
@@ -42,7 +42,7 @@ async fn keep_syncing(folder: &Path) -> io::Result<Infallible> {
     }
 }
 
-/// Fsyncs the files that have grown enough since their last fsync. A missing or renamed file waits for the next round.
+/// Fsyncs the files that have grown enough since their last fsync. A missing or renamed file is left for the next call.
 fn sync_grown(folder: &Path, synced: &mut Synced) -> io::Result<()> {
     let mut walk = || {
         for entry in fs::read_dir(folder)? {
@@ -70,7 +70,7 @@ fn sync_grown(folder: &Path, synced: &mut Synced) -> io::Result<()> {
     }
 }
 
-/// Truncates a copy's large files gradually to free their space. Blocks.
+/// Gradually truncates the large files below a folder, so that freeing their space does not stall commits. Blocks.
 ///
 /// # Errors
 /// Any file system error.
@@ -85,7 +85,7 @@ pub fn truncate_gradually(folder: &Path) -> io::Result<()> {
                 .write(true)
                 .custom_flags(OFlag::O_NOFOLLOW.bits())
                 .open(entry.path())?;
-            // Never truncate a hard-linked file: the copy shares binlog files with its running server.
+            // Never truncate a hard-linked file: a database's copy shares binlog files with the running server.
             let steps = if file.metadata()?.nlink() == 1 {
                 found.len() / FREED_BYTES
             } else {

@@ -1,4 +1,4 @@
-//! A pipe that a tool writes a copy of a server into, so that the copy does not lie on this node's disk.
+//! A named pipe into which a backup tool streams a database's copy, so that the copy is never stored on this node's disk.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -15,7 +15,7 @@ use crate::error::EngineError;
 /// The most that Linux gives a pipe by default.
 const PIPE_BYTES: i32 = 1 << 20;
 
-/// The end of the pipe for writing.
+/// The write end of the named pipe through which a backup tool streams.
 #[derive(Debug)]
 pub struct BackupPipe {
     path: PathBuf,
@@ -25,7 +25,7 @@ pub struct BackupPipe {
 }
 
 impl BackupPipe {
-    /// Makes a pipe in a member's folder. Answers it with its end for reading.
+    /// Creates a named pipe for a backup in this folder. Returns its write end and its read end.
     ///
     /// # Errors
     /// [`EngineError::Io`].

@@ -26,18 +26,18 @@ use crate::usage::Usage;
 /// How an engine ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ExitKind {
-    /// It shut down on request.
+    /// The engine shut down on request.
     Stopped,
-    /// It was killed, as asked.
+    /// The engine was killed on request.
     Killed,
-    /// It exited unexpectedly, or something else killed it.
+    /// The engine exited unexpectedly, or another process killed it.
     Crashed {
-        /// How it ended.
+        /// The engine's exit status.
         exit: String,
-        /// The end of its log.
+        /// The last lines of the engine's log.
         log_tail: String,
     },
-    /// The disk is full; with the log's line.
+    /// The engine exited because the disk is full. Holds the log line that says so.
     NoSpace(String),
     /// The lease expired.
     LeaseLapsed,
@@ -62,21 +62,21 @@ impl fmt::Display for ExitKind {
 pub struct Launch<'a> {
     /// The program that supervises the engine.
     pub guard: &'a GuardProgram,
-    /// The account that it runs as.
+    /// The OS account that the engine runs as.
     pub account: &'a EngineAccount,
-    /// Its folder.
+    /// The engine's folder.
     pub folder: &'a EngineFolder,
     /// The program and its arguments.
     pub command: Vec<OsString>,
     /// The working folder of all of the engine's processes, and of no other's.
     pub data: PathBuf,
-    /// The file that takes its output.
+    /// The log file that receives the engine's output.
     pub log: PathBuf,
-    /// Its resource limits.
+    /// The engine's CPU and memory limits.
     pub limits: &'a Limits,
     /// The lease deadline. Unless it is renewed, the supervisor then freezes the engine, and kills it after a grace period.
     pub lease: Option<Deadline>,
-    /// Where it is to listen.
+    /// The address on which the engine is to listen.
     pub listen: SocketAddr,
     /// The signal for a graceful shutdown.
     pub stop: Signal,
@@ -101,7 +101,8 @@ pub struct EngineProcess {
 }
 
 impl EngineProcess {
-    /// Starts the engine; its end is watched by a task of its own. The folder was cleared before.
+    /// Starts the engine, and a task that watches for its exit. The caller must have cleared leftovers of earlier processes from
+    /// the folder.
     ///
     /// # Errors
     /// [`EngineError::AlreadyServed`]; [`EngineError::ExitedEarly`] when the program could not be started at all;
@@ -177,7 +178,7 @@ impl EngineProcess {
         self.pid
     }
 
-    /// Why its CPU and memory limits do not apply; `None` if they do.
+    /// Why the engine's CPU and memory limits are not enforced; `None` if they are.
     #[must_use]
     pub fn unlimited(&self) -> Option<&Unlimited> {
         self.unlimited.as_ref()
@@ -208,7 +209,7 @@ impl EngineProcess {
             .map_err(EngineError::io("measure the engine"))
     }
 
-    /// When it was started.
+    /// When the engine was started.
     #[must_use]
     pub fn started(&self) -> Instant {
         self.started
@@ -233,8 +234,8 @@ impl EngineProcess {
         }
     }
 
-    /// Moves the lease deadline, after which the guard process freezes and then kills the engine. `None` removes it. Never
-    /// blocks. False when the guard could not be told: the older deadline then stands.
+    /// Moves the lease deadline, after which the supervisor process freezes and then kills the engine. `None` removes it. Never
+    /// blocks. False if the supervisor could not be notified: the older deadline then stands.
     pub fn set_lease(&self, lease: Option<Deadline>) -> bool {
         self.pipe.set_lease(lease)
     }
@@ -275,7 +276,7 @@ impl EngineProcess {
     }
 
     /// Chooses the error for an engine that exited before serving. Callers blame [`EngineError::ExitedEarly`] on parameters or
-    /// data, so an engine that its guard killed is reported only as not running.
+    /// data, so an engine that its supervisor killed is reported only as not running.
     pub fn explain_end(&self, kind: &ExitKind) -> EngineError {
         match kind {
             ExitKind::Crashed { .. } | ExitKind::NoSpace(_) => {

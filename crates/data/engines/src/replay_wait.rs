@@ -5,7 +5,7 @@ use std::fmt;
 /// A reason why a replica's replay is waiting. Users cause these waits, and can end them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReplayWait {
-    /// A session on the follower has a lock or a snapshot that the change conflicts with.
+    /// A session on the replica holds a lock or a snapshot that conflicts with the change to replay.
     Session,
     /// The replica has a configured apply delay.
     Delay,

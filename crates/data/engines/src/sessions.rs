@@ -19,9 +19,9 @@ pub struct UserSession {
     /// The statement's text with its literals, possibly truncated.
     pub statement: String,
     pub wait: Wait,
-    /// The age of its statement, or the time since its last one.
+    /// The age of the session's running statement, or the time since its last one.
     pub age_s: f64,
-    /// The sessions whose locks it waits for.
+    /// The ids of the sessions whose locks this session waits for.
     pub blocked_by: Vec<u64>,
 }
 
@@ -31,22 +31,23 @@ pub enum Wait {
     /// The session is running, or waiting for a CPU.
     #[default]
     Cpu,
-    /// It waits for its client's next statement.
+    /// The session waits for its client's next statement.
     Idle,
-    /// Its commit waits for the standby's acknowledgement.
+    /// The session's commit waits for the standby's acknowledgement.
     Standby,
     /// A backup blocks the session.
     Backup,
     /// The session's commit waits for the log's fsync. Holds the engine's name for that wait event.
     LogSync(String),
-    /// The engine's own name, as `TYPE:EVENT`.
+    /// Any other wait event, under the engine's own name: `TYPE:EVENT`.
     Other(String),
 }
 
 /// A dedicated administrator connection that lists and terminates users' sessions.
 #[async_trait]
 pub trait SessionMonitor: Send + Sync {
-    /// Lists the current sessions. Finding their blockers takes the engine's lock tables, so samples go without.
+    /// Lists the current sessions. Finding their blockers reads the engine's lock tables, so periodic sampling leaves
+    /// `with_blockers` off.
     async fn sessions(&self, with_blockers: bool) -> Result<Vec<UserSession>, EngineError>;
 
     /// Ends a user's session. False if there is none with this id.

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 /// When a change of a parameter takes effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SettingContext {
-    /// Never: it is a fact about the server, or is for the engine's developers.
+    /// The parameter cannot be changed: it is a fact about the server, or is for the engine's developers.
     Fixed,
-    /// At the next start.
+    /// A change takes effect at the server's next start.
     Start,
-    /// While the server runs.
+    /// A change takes effect while the server runs.
     Reload,
 }
 
@@ -33,11 +33,11 @@ pub enum SettingType {
 /// One parameter of one version of an engine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SettingInfo {
-    /// Its name.
+    /// The parameter's name.
     pub name: String,
     /// When a change takes effect.
     pub context: SettingContext,
-    /// Its type.
+    /// The parameter's type.
     pub kind: SettingType,
     /// The least and the greatest value of a number, in the parameter's own unit.
     pub range: Option<(String, String)>,

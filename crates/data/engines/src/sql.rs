@@ -17,7 +17,7 @@ use crate::{
 pub enum StopMode {
     /// Roll back open transactions, write a checkpoint, and send replicas the rest of the log.
     Fast,
-    /// At once; the next start recovers.
+    /// Stop at once, without a checkpoint. The next start runs crash recovery.
     Immediate,
 }
 
@@ -30,7 +30,7 @@ pub struct TemporaryFiles {
     pub shared_bytes: u64,
 }
 
-/// A server's work, by its own statistics. Totals count from an arbitrary earlier time. An engine may lack a figure.
+/// A database server's activity statistics. Totals count from an arbitrary earlier time. An engine may lack a figure.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Activity {
     /// Users' sessions, including CDC connections that read the WAL or binlog.
@@ -45,15 +45,15 @@ pub struct Activity {
     pub sessions: f64,
     /// The total of deadlocks.
     pub deadlocks: Option<f64>,
-    /// The total of pages that were found in its cache.
+    /// The cumulative number of page requests served from the buffer cache.
     pub hits: f64,
     /// The total of pages that were read.
     pub reads: f64,
-    /// The reads that were timed.
+    /// The count and total duration of the disk reads that the engine timed.
     pub read_time: Option<IoTime>,
     /// The total of pages that were written.
     pub writes: Option<f64>,
-    /// The writes that were timed.
+    /// The count and total duration of the disk writes that the engine timed.
     pub write_time: Option<IoTime>,
     /// Total bytes received over all connections.
     pub received_bytes: Option<f64>,
@@ -67,7 +67,7 @@ pub struct Activity {
     pub history_length: Option<f64>,
 }
 
-/// Totals of reads, or of writes.
+/// The cumulative count and duration of disk reads, or of disk writes.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct IoTime {
     /// The number of operations.
@@ -94,19 +94,19 @@ pub struct LogUsage {
 /// A running server. Errors are those of its statements, its process and its files.
 #[async_trait]
 pub trait SqlServer: Any + Send + Sync {
-    /// Its process.
+    /// The server's process.
     fn process(&self) -> &EngineProcess;
 
-    /// Opens a connection that watches its users' sessions.
+    /// Opens a connection for monitoring users' sessions on this server.
     async fn monitor_sessions(&self) -> Result<Box<dyn SessionMonitor>, EngineError>;
 
     /// The server's switchover operations.
     fn cutover(&self) -> &dyn Cutover;
 
-    /// Where it listens.
+    /// The address on which the server listens.
     async fn address(&self) -> SocketAddr;
 
-    /// Waits until it has recovered and takes connections.
+    /// Waits until the server has finished recovery and accepts connections.
     async fn wait_ready(&self, within: Duration) -> Result<(), EngineError>;
 
     /// Stops the server.
@@ -118,10 +118,10 @@ pub trait SqlServer: Any + Send + Sync {
     /// Reports which parameters are pending a restart, refused, or without effect.
     async fn settings_taken(&self) -> Result<SettingsTaken, EngineError>;
 
-    /// Brings the accounts and objects that an earlier version of Quorate made up to date.
+    /// Migrates the database accounts and objects that an earlier Quorate release created.
     async fn keep_up(&self, master_user: &str) -> Result<(), EngineError>;
 
-    /// Gives the master user a password, by its verifier.
+    /// Sets the master user's password from its hash (verifier).
     async fn set_master_password(&self, user: &str, verifier: &str) -> Result<(), EngineError>;
 
     /// Updates the server's list of users who keep password logins while others use tokens.
@@ -133,10 +133,10 @@ pub trait SqlServer: Any + Send + Sync {
     /// Forwards a client's cancel request to the server, if that is safe. True if it was forwarded.
     async fn cancel(&self, packet: &[u8]) -> Result<bool, EngineError>;
 
-    /// Reads its statistics.
+    /// Reads the server's activity statistics.
     async fn activity(&self) -> Result<Activity, EngineError>;
 
-    /// Measures its transaction log.
+    /// Measures the size of the server's WAL or binlog.
     async fn log_usage(&self) -> Result<LogUsage, EngineError>;
 
     /// Measures the temporary files of all sessions.
@@ -168,7 +168,7 @@ pub trait SqlServer: Any + Send + Sync {
     /// caller then ends the server.
     async fn send_rest(&self, within: Duration) -> Result<(), EngineError>;
 
-    /// A warning for CDC clients, after a failover; none if they go on as they were.
+    /// A warning to show CDC clients after a failover; none if they can continue unchanged.
     async fn warning_for_log_readers(&self) -> Result<Option<&'static str>, EngineError>;
 
     /// Rebuilds the planner's statistics, which a major upgrade does not carry over.
@@ -209,7 +209,7 @@ pub trait UpgradeTool: Send + Sync {
     /// Creates the copy's folder, and checks whether the data can be upgraded, while its server runs.
     async fn check(&self) -> Result<(), EngineError>;
 
-    /// The last step before the server is stopped.
+    /// Prepares the running server just before it is stopped for an upgrade. PostgreSQL writes a checkpoint.
     async fn before_stop(&self) -> Result<(), EngineError>;
 
     /// Upgrades the stopped server's data into the new copy.

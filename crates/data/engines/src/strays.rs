@@ -1,4 +1,4 @@
-//! Clears a data folder of what an earlier server left behind: processes, and files that point to them.
+//! Cleans up after an earlier server in a data folder: kills its leftover processes, and removes its stale PID and socket files.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -76,8 +76,8 @@ fn is_locked(lock: &Path) -> Result<bool, EngineError> {
     }
 }
 
-/// Kills every process whose working folder is `data`: all of a server's processes have it so. Only to be called when no living
-/// guard supervises them.
+/// Kills every process whose working folder is `data`, which identifies a server's processes. Call it only when no live supervisor
+/// process owns them.
 pub(crate) async fn sweep(data: &Path) -> Result<(), EngineError> {
     let since = Instant::now();
     loop {
@@ -102,7 +102,7 @@ fn processes_in(named: &Path) -> Vec<Pid> {
     let Ok(data) = fs::canonicalize(named) else {
         return Vec::new();
     };
-    // A process in an engine root sees the folder under its given name, without the host's symlinks resolved.
+    // A process inside an unpacked container image reports the folder's path as given, without the host's symlinks resolved.
     let is_there = |workdir: &Path| workdir == data || workdir == named;
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     entries

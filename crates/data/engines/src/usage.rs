@@ -13,9 +13,9 @@ const TICKS_PER_S: f64 = 100.0;
 /// The CPU and memory usage of all processes of one engine.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Usage {
-    /// Processor time since its start, with that of processes that have ended.
+    /// The engine's CPU time since its start, including that of its exited processes.
     pub cpu_s: f64,
-    /// Memory that the kernel cannot take back. Shared memory counts as much as one process has touched of it.
+    /// The engine's memory that the kernel cannot reclaim. Shared memory counts as much as one process has touched of it.
     pub memory_bytes: f64,
     /// Memory that is swapped out.
     pub swap_bytes: f64,
@@ -24,7 +24,7 @@ pub struct Usage {
 /// The CPUs and memory of this host, or of its container if that has less.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct HostUsage {
-    /// Processors that Quorate may use.
+    /// The number of CPUs that Quorate may use.
     pub cpus: f64,
     /// All memory.
     pub memory_bytes: f64,
@@ -44,7 +44,7 @@ fn bytes(text: &str, field: &str) -> f64 {
 }
 
 impl HostUsage {
-    /// Measures now.
+    /// Measures the host's current CPU count and memory.
     ///
     /// # Errors
     /// When `/proc` cannot be read.

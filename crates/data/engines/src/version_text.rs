@@ -3,7 +3,8 @@
 use std::io;
 use std::process::Command;
 
-/// Attempts to run the program. A kill says nothing about the installation: the OOM killer may pick any process.
+/// Maximum attempts to run an engine's executable for its version. A kill says nothing about the installation: the OOM killer may
+/// pick any process.
 const TRIES: usize = 5;
 
 /// Runs the command and returns its output. If it fails without any, the error carries its stderr.

@@ -149,7 +149,7 @@ async fn a_replica_follows_refuses_writes_takes_over_by_hand_and_keeps_its_data(
     // A planned failover swaps the roles without losing writes.
     let within = Duration::from_secs(10);
     until("the hand-over begins", async || {
-        // The primary considers a replica online shortly after the link is up.
+        // Retry: the primary considers a replica online only shortly after its link is up.
         let asked = first.client().hand_over(two.config.listen, within).await;
         asked.is_ok()
     })
@@ -402,7 +402,7 @@ async fn memcached_answers_and_ends_with_its_owner() {
     server.remove_all().unwrap();
 }
 
-/// Monitors a primary with the short down-after timeout that an agent sets once the primary is known to be gone.
+/// Makes a Sentinel monitor a primary with the short down-after timeout that a node sets once the primary is known to be gone.
 async fn watch_impatiently(sentinel: &RunningSentinel, watching: &Watching) {
     let client = sentinel.client();
     client.watch(watching).await.unwrap();

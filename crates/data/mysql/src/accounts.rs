@@ -51,9 +51,9 @@ const SUPERUSER_ROLE: &str = "rds_superuser_role";
 pub struct Bootstrap {
     /// The master user's name.
     pub master_user: String,
-    /// The hash of its password.
+    /// The hash of the master user's password.
     pub master_hash: PasswordHash,
-    /// The subject of the followers' certificates, as in `/O=Quorate/CN=rdsrepladmin`.
+    /// The subject of the replicas' client certificates, as in `/O=Quorate/CN=rdsrepladmin`.
     pub follower_subject: String,
     /// The first database; `None` when none was asked for.
     pub database: Option<String>,
@@ -112,7 +112,7 @@ async fn make_superuser_role(server: &RunningMysql) -> Result<(), EngineError> {
     server.run(DOING, &grant).await
 }
 
-/// Makes an account that may follow the binary log, and authenticates by its certificate alone.
+/// Creates a replication account that authenticates only with a client certificate.
 pub(crate) async fn make_certified(
     server: &RunningMysql,
     user: &str,

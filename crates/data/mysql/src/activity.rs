@@ -64,7 +64,7 @@ pub(crate) async fn read(server: &RunningMysql) -> Result<Activity, EngineError>
     })
 }
 
-/// The totals of reads and of writes. A server without our module has none.
+/// Reads the server's disk read and write totals from the file that our plugin maintains. A server without that plugin has none.
 fn io_totals(file: &Path) -> io::Result<[Option<IoTime>; 2]> {
     // The engine's account owns the folder, so do not follow a symlink or block on a FIFO.
     let flags = OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK;

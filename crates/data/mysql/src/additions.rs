@@ -19,7 +19,7 @@ pub(crate) struct Additions {
     pub(crate) plugins: Option<Plugins>,
     /// The folder with the installation's collations and MySQL 8's default one.
     pub(crate) collations: Option<PathBuf>,
-    /// The preloaded module that keeps a commit's wait for the standby from ending early.
+    /// The preloaded library that keeps a commit's wait for the standby from ending early.
     pub(crate) in_step: Option<PathBuf>,
 }
 

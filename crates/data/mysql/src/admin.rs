@@ -38,7 +38,7 @@ pub(crate) fn plain_session(flavour: Flavour) -> String {
     )
 }
 
-/// Opens the administrator's connections, and caches one of them.
+/// Opens Quorate's administrator connections to a server, and caches one of them.
 pub(crate) struct AdminConnection {
     options: Opts,
     kept: Mutex<Option<Conn>>,
@@ -122,7 +122,7 @@ impl AdminConnection {
         self.ask_within(STATEMENT_TIMEOUT, doing, sql).await
     }
 
-    /// As `ask`, of a statement that may run for longer.
+    /// Runs one statement as `ask` does, with a custom timeout.
     pub(crate) async fn ask_within(
         &self,
         within: Duration,

@@ -26,7 +26,7 @@ const DOING: &str = "look for the log";
 const LOG_STATUS_SINCE: MysqlVersion = MysqlVersion(8, 2, 0);
 
 impl RunningMysql {
-    /// The durable end of the binlog of the named copy.
+    /// The end position of the durable binlog. `copy` names the copy of the database that this server runs on.
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Unexpected`].
@@ -130,7 +130,7 @@ impl RunningMysql {
     /// [`EngineError::Io`].
     pub fn held_back_bytes(&self, archived: &BinlogPlace) -> Result<u64, EngineError> {
         let files = self.log_files()?;
-        // After a promotion the position is in another copy's log.
+        // The archived file may be missing here: after a promotion, the position refers to the former primary's binlog.
         let from = files.iter().position(|file| *file == archived.file);
         let data = self.paths().data();
         let found = files[from.unwrap_or(0)..].iter();

@@ -35,7 +35,7 @@ impl MysqlInstall {
 #[derive(Debug)]
 pub struct CopyStream {
     stream: File,
-    /// The server's data folder, and the folder for what is not streamed.
+    /// The server's data folder. The next field is the folder for the backup's files that are not streamed.
     from: PathBuf,
     rest: PathBuf,
     keeps_log: bool,
@@ -146,8 +146,8 @@ impl MysqlServer {
     }
 }
 
-/// Whether tables outside InnoDB were created, altered, renamed or dropped while mariadb-backup ran, by the server's list. The
-/// tool can then leave their files out, and still report success.
+/// Whether the server's DDL log shows that tables outside InnoDB were created, altered, renamed or dropped while mariadb-backup
+/// ran. The tool can then leave their files out, and still report success.
 fn has_changed_other_tables(data: &Path) -> io::Result<bool> {
     const ENGINES: [&[u8]; 5] = [b"Aria", b"MyISAM", b"MRG_MyISAM", b"CSV", b"ARCHIVE"];
     let changes = match fs::read(data.join("ddl.log")) {

@@ -128,7 +128,7 @@ pub(crate) enum Event {
         /// Whether the server never closed the file.
         in_use: bool,
     },
-    /// The transactions that were logged before the file.
+    /// The GTIDs that were logged before this binlog file.
     Previous(GtidSet),
     /// The first event of a transaction.
     Begin(Transaction),
@@ -150,10 +150,10 @@ pub(crate) struct Transaction {
 
 /// A statement that is logged as text.
 pub(crate) struct Statement<'a> {
-    /// The default database of its session.
+    /// The default database of the session that ran the statement.
     pub(crate) database: &'a [u8],
     pub(crate) text: &'a [u8],
-    /// The bits of its session's `sql_mode`.
+    /// The `sql_mode` bits of the session that ran the statement.
     pub(crate) sql_mode: Option<u64>,
 }
 
@@ -161,7 +161,7 @@ pub(crate) struct Statement<'a> {
 pub(crate) struct LogReader {
     file: BufReader<File>,
     length: u64,
-    /// Where the present event begins and ends.
+    /// The file offset of the current binlog event. The next field is its end.
     at: u64,
     end: u64,
     /// The bytes of the current event read so far, and the number still unread.
@@ -209,7 +209,8 @@ impl LogReader {
         if self.read.get(4) != Some(&ROTATE) {
             return Ok(None);
         }
-        // A position comes before the name, and a checksum may follow. Relay logs name each other in the same way.
+        // A rotate event has a position before the file name, and may have a checksum after it. Rotations between relay logs have
+        // the same form.
         let named = self.body()?.0.get(8..).unwrap_or_default();
         let is_of_source = named.starts_with(b"binlog.");
         Ok(is_of_source.then(|| named.starts_with(name.as_bytes())))
@@ -223,7 +224,7 @@ impl LogReader {
         Ok(mapped_table(self.body()?))
     }
 
-    /// Where the present event begins.
+    /// The file offset at which the current binlog event begins.
     pub(crate) fn position(&self) -> u64 {
         self.at
     }
@@ -232,8 +233,8 @@ impl LogReader {
         self.end - self.at
     }
 
-    /// Whether the present event of a relay log began at this position of its source's file. None where it does not tell: since
-    /// MariaDB 11.4 only the first and the last event of a transaction do.
+    /// Whether the current relay log event began at this position of the source's binlog. None if the event has no position: since
+    /// MariaDB 11.4 only a transaction's first and last events do.
     pub(crate) fn was_logged_at(&self, position: u64) -> Option<bool> {
         let end = Fields(&self.read[END_AT..])
             .number(4)
@@ -241,7 +242,7 @@ impl LogReader {
         Some((position + self.event_bytes()) % (1 << 32) == end)
     }
 
-    /// Goes to the next event. None at the end of the file, and at an event that a crash has cut short.
+    /// Advances to the next binlog event. None at the end of the file, and at an event that a crash has truncated.
     pub(crate) fn next_event(&mut self) -> io::Result<Option<Event>> {
         let skipped = i64::try_from(std::mem::take(&mut self.unread)).map_err(io::Error::other)?;
         self.file.seek_relative(skipped)?;
@@ -279,7 +280,7 @@ impl LogReader {
         event.map(Some).ok_or_else(unread)
     }
 
-    /// Goes to the first transaction that is not in the set. False when the whole events end before one.
+    /// Advances to the binlog's first transaction that is not in the GTID set. False if the complete events end before one.
     pub(crate) fn seek_beyond(&mut self, set: &GtidSet) -> io::Result<bool> {
         while let Some(event) = self.next_event()? {
             if matches!(event, Event::Begin(begun) if !set.contains(&begun.server, begun.number)) {
@@ -304,7 +305,8 @@ impl LogReader {
                 _ if self.position() >= end => break,
                 Event::Previous(before) => count = Some(before.count()),
                 Event::Begin(begun) => {
-                    // MariaDB numbers all transactions in one sequence, and MySQL those of each server.
+                    // MariaDB numbers all transactions in one sequence, so the GTID gives the count. MySQL numbers each server's
+                    // separately.
                     count = if begun.server == ONE_SEQUENCE {
                         Some(begun.number)
                     } else {
@@ -319,11 +321,11 @@ impl LogReader {
         Ok(())
     }
 
-    /// Writes the present event, whole.
+    /// Copies the whole current binlog event to `to`.
     pub(crate) fn copy_event(&mut self, to: &mut impl Write) -> io::Result<()> {
         to.write_all(&self.read)?;
         let unread = std::mem::take(&mut self.unread);
-        // `io::copy` would flush its target and ask the kernel about both files, for each event.
+        // Copy by hand: for each event, `io::copy` would flush the writer and query the kernel about both files.
         let mut rest = (&mut self.file).take(unread);
         while rest.limit() > 0 {
             let part = rest.fill_buf()?;
@@ -426,7 +428,7 @@ fn mariadb_previous(mut body: Fields<'_>) -> Option<GtidSet> {
     Some(set)
 }
 
-/// Events for tests.
+/// Builds a binlog event, for tests.
 #[cfg(test)]
 pub(crate) fn event(kind: u8, second: u32, flags: u8, body: &[u8]) -> Vec<u8> {
     let mut event = vec![0; HEADER_BYTES];

@@ -11,7 +11,7 @@ use crate::parameter_names::is_on;
 use crate::running::{RunningMysql, of_clients};
 
 const DOING: &str = "end the sessions that block DDL";
-/// How long a session may block the applier before it is killed, so that short statements can finish.
+/// How long a session may block the replication applier before it is killed, so that short statements can finish.
 const GRACE: Duration = Duration::from_millis(400);
 
 /// Performance Schema buffers that we do not use, and that take most of its memory. It is enabled only to find the holders of
@@ -64,7 +64,7 @@ pub(crate) fn settings(
     unused.chain(needed.map(|(name, value)| (name.to_owned(), value.to_owned())))
 }
 
-/// The sessions that blocked the applier at the last poll, and since when.
+/// The sessions that blocked the replication applier at the last poll, and since when.
 #[derive(Debug, Default)]
 pub struct Blockers(BTreeMap<u64, Instant>);
 

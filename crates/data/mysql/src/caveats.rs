@@ -25,7 +25,7 @@ const UNGRANTED: &str = "SELECT 1 FROM mysql.proc p JOIN mysql.user u ON CONCAT(
 /// A way in which replicas may differ from their source. Shown as a sentence for users.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Caveat {
-    /// A table has the engine MEMORY.
+    /// A table uses the MEMORY storage engine, whose rows a replica's base copy lacks.
     MemoryTable,
     /// MariaDB: a table is versioned by transaction ids.
     VersioningByTransaction,
@@ -65,7 +65,8 @@ impl fmt::Display for Caveat {
 pub async fn logged_caveats(server: &RunningMysql) -> Result<BTreeSet<Caveat>, EngineError> {
     const DOING: &str = "look for routines of other definers";
     let mut found = scan_through(server, caveat_of, Ok).await?;
-    // The binlog names each routine's definer but not its creator, so confirm the caveat in the grant tables.
+    // The binlog names a stored routine's definer but not its creator. So check the grant tables for a definer that really lacks
+    // privileges.
     if found.contains(&Caveat::RoutineOfAnother) && server.ask(DOING, UNGRANTED).await?.is_empty() {
         found.remove(&Caveat::RoutineOfAnother);
     }

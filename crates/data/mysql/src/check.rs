@@ -13,7 +13,7 @@ const TABLE_MAX: Duration = Duration::from_secs(6 * 3_600);
 const TABLES: &str = "SELECT TABLE_SCHEMA AS s, TABLE_NAME AS t FROM information_schema.TABLES
     WHERE TABLE_TYPE = 'BASE TABLE' AND ENGINE = 'InnoDB' ORDER BY 1, 2";
 
-/// Checks every table with its indexes; answers how many there are.
+/// Checks every table and its indexes for corruption, and returns the number of tables.
 ///
 /// # Errors
 /// [`EngineError::DataUnusable`] names the first table that is damaged; [`EngineError::Mysql`], [`EngineError::Timeout`].

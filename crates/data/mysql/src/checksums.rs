@@ -48,7 +48,7 @@ struct Table {
     row_bytes: u64,
 }
 
-/// A session that holds a snapshot, and one that reads the current table definitions.
+/// The two sessions of a checksum pass: one holds the snapshot, and the other reads the current table definitions.
 struct Reader {
     held: AdminConnection,
     definitions: AdminConnection,
@@ -241,7 +241,8 @@ impl Reader {
         }
     }
 
-    /// Checksums the range that starts at a key. Returns the query, its result, and the next range's first key.
+    /// Checksums the range of a table's rows that starts at a primary key. Returns the query, its result, and the next range's
+    /// first key.
     async fn rows(
         &self,
         table: &Table,

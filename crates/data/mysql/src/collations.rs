@@ -17,7 +17,7 @@ use crate::server::MysqlHost;
 
 /// The first MariaDB version with MySQL 8's default collation built in.
 const BUILT_IN: MysqlVersion = MysqlVersion(11, 4, 5);
-/// The file that lists all collations, and how it ends.
+/// The name of the file that lists a server's collations. The next constant is its closing tag.
 const INDEX: &str = "Index.xml";
 const END: &str = "</charsets>";
 const DESCRIPTION: &str = r#"<charset name="utf8mb4">

@@ -42,7 +42,7 @@ pub enum MysqlRole {
         /// The server's role in semi-synchronous replication.
         pair: Pair,
     },
-    /// A cluster's reader. Its files are discarded after a crash, so it never fsyncs.
+    /// An Aurora cluster's reader. Its files are discarded after a crash, so it never fsyncs.
     Reader,
 }
 
@@ -55,7 +55,8 @@ pub enum Pair {
     Waits,
     /// The standby, which acknowledges the events that it receives.
     Answers,
-    /// As `Answers`, on a former primary's files: recovery rolls back unacknowledged transactions instead of committing them.
+    /// A semi-synchronous standby on a former primary's files. Its recovery rolls back unacknowledged transactions instead of
+    /// committing them.
     Returns,
 }
 
@@ -83,34 +84,34 @@ impl MysqlRole {
 /// The configuration of one server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MysqlConfig {
-    /// Where it listens for clients and followers.
+    /// The address on which the server listens for clients and replicas.
     pub listen: SocketAddr,
     /// Distinguishes the server from the other servers of its cluster: see [`server_id`].
     pub server_id: u32,
-    /// The parameter group's values, by name. The caller leaves out what names a file or a program.
+    /// The parameter group's values, by name. The caller leaves out parameters that name a file or an executable.
     pub parameters: BTreeMap<String, String>,
-    /// Its role in replication.
+    /// The server's replication role.
     pub role: MysqlRole,
     /// Whether the server starts read-only for clients, although it is a primary.
     pub reads_only: bool,
     /// The values that Aurora's drivers query, if the server belongs to a cluster.
     pub aurora: Option<AuroraFacts>,
-    /// The login server that verifies users' tokens, if there is one.
+    /// The node's LDAP server that verifies users' IAM tokens, if there is one.
     pub token_desk: Option<DeskAddress>,
 }
 
-/// The facts that Aurora's drivers ask a server for.
+/// The values that AWS's Aurora client drivers query from a server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AuroraFacts {
     /// The DB instance identifier.
     pub instance: String,
     /// The result of `aurora_version()`.
     pub version: String,
-    /// The members that run, as `NAME SESSION LAG_MS,…`, the writer first. An unknown lag is left out.
+    /// The cluster's running instances, as `NAME SESSION LAG_MS,…`, the writer first. An unknown lag is left out.
     pub members: String,
 }
 
-/// Derives a replication `server_id` from a member's id.
+/// Derives a replication `server_id` from the id of a DB instance's or cluster's member server.
 #[must_use]
 pub fn server_id(member: &str) -> u32 {
     let hash = fnv1a(member.as_bytes());
@@ -139,7 +140,7 @@ impl MysqlConfig {
             let Some(option) = option_name(name, value) else {
                 continue;
             };
-            // Each name appears once, so that the settings below take precedence.
+            // Write each setting's name only once, so that Quorate's enforced settings take precedence over the parameter group's.
             let is_set_here = settings.contains_key(name)
                 || name == "collation_server"
                 || owned.contains_key(name);
@@ -234,7 +235,8 @@ impl MysqlConfig {
             // Keep session temporary tablespaces outside the data folder too: they need not be preserved.
             owned.push(("innodb_temp_tablespaces_dir", path(&paths.tmp())));
         }
-        // InnoDB's log: 1 syncs it with each commit, 2 writes it, 0 does neither.
+        // The values of `innodb_flush_log_at_trx_commit`: 1 fsyncs the redo log at each commit, 2 only writes it, and 0 does
+        // neither.
         let (innodb_log, binary_log, doublewrite, replicates, pair) = match self.role {
             MysqlRole::Writer {
                 doublewrite,
@@ -276,7 +278,7 @@ impl MysqlConfig {
         }
         owned.extend(in_step(flavour, pair));
         if additions.in_step.is_none() && !reads {
-            // An acknowledgement must mean that the event is on disk. A cluster's reader sends none.
+            // A semi-synchronous acknowledgement must mean that the event is on disk. An Aurora reader sends none.
             owned.push(("sync_relay_log", String::from("1")));
         }
         let owned = owned.into_iter();

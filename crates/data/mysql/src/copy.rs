@@ -21,29 +21,29 @@ const BRIEF_PAUSE_BYTES_MAX: u64 = 128 << 20;
 /// The destination of a data copy: a server that can be started on it, with its configuration and administrator's password.
 #[derive(Debug)]
 pub struct CopyPlace {
-    /// The server for the copy. Its folder is inside the source server's, and has no data yet.
+    /// A server that can run on the copied data. Its folder is inside the source server's, and has no data yet.
     pub server: MysqlServer,
-    /// The configuration, which must keep scheduled events from running.
+    /// The configuration for a server on the copied data. It must keep scheduled events from running.
     pub config: MysqlConfig,
-    /// As for [`MysqlServer::launch`].
+    /// The administrator's password for a server on the copied data, as for [`MysqlServer::launch`].
     pub admin_password: String,
     /// Whether the copy keeps the source's entire binlog. A replica may be promoted, and must then serve that binlog.
     pub keeps_log: bool,
 }
 
-/// When a server is paused for its copy.
+/// Whether a server's process is paused while its data is copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Pausing {
-    /// Only if the pause is brief, or the engine cannot copy online.
+    /// Pause the server only if the data is small, or the engine cannot copy it online.
     IfNeeded,
-    /// Always, because an online copy has failed.
+    /// Always pause the server for the copy, because an online copy has failed.
     Always,
 }
 
-/// Why clients had to wait for a large copy. Shown as a sentence for users.
+/// Why clients had to wait while a large database was copied. Shown as a sentence for users.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Wait {
-    /// The server was paused, for this reason.
+    /// The server's process was paused during the copy of its data, for this reason.
     Paused(&'static str),
     /// MySQL's tables outside InnoDB were locked.
     ForOtherEngines,
@@ -127,7 +127,7 @@ impl RunningMysql {
     }
 }
 
-/// Gives a copy the binary log up to `bytes` of the file `last`. Blocks.
+/// Adds the binlog to a copy of a data folder, up to offset `bytes` of the file `last`. Blocks.
 ///
 /// Earlier binlog files never change, so both folders share them by hard links.
 pub(crate) fn add_log(from: &Path, to: &Path, last: &str, bytes: u64) -> io::Result<()> {
@@ -150,7 +150,7 @@ pub(crate) fn add_log(from: &Path, to: &Path, last: &str, bytes: u64) -> io::Res
     fs::write(to.join("binlog.index"), index)
 }
 
-/// Removes the files of a copy's binary log that its server does not need to start. Blocks.
+/// Removes from a copied data folder the binlog files that a server does not need to start. Blocks.
 pub(crate) fn drop_old_log(data: &Path) -> io::Result<()> {
     let files = log_files(data)?;
     let Some(last) = files.last() else {
@@ -164,7 +164,7 @@ pub(crate) fn drop_old_log(data: &Path) -> io::Result<()> {
     fs::write(data.join("binlog.index"), index)
 }
 
-/// Removes some of the files at the top of a folder.
+/// Removes the files directly in a folder for which `goes` returns true.
 pub(crate) fn remove_files(folder: &Path, goes: impl Fn(&Path) -> bool) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;

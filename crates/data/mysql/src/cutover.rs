@@ -195,7 +195,8 @@ impl Cutover for RunningMysql {
         // Block writes server-wide: locking a single table could make an application's transaction a deadlock victim.
         let lock = match self.flavour() {
             Flavour::Mariadb => "BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT",
-            // Even after its timeout, a flush blocks a table until the statements that have it open end.
+            // Give up if a slow statement is running. Even after its timeout, `FLUSH TABLES` blocks a table until the statements
+            // that have it open end.
             Flavour::Mysql if !self.value(SLOW_STATEMENT).await?.is_empty() => return Ok(None),
             Flavour::Mysql => "FLUSH TABLES WITH READ LOCK",
         };

@@ -1,8 +1,8 @@
-//! Turns the driver's errors into [`EngineError`].
+//! Converts errors of the MySQL client library into [`EngineError`].
 
 use quorate_engines::EngineError;
 
-/// Wraps a driver error with the operation that failed.
+/// Wraps an error of the MySQL client library with the operation that failed.
 pub(crate) fn mysql_error(
     doing: impl Into<String>,
 ) -> impl FnOnce(mysql_async::Error) -> EngineError {

@@ -12,7 +12,7 @@ pub enum Flavour {
 }
 
 impl Flavour {
-    /// The server's program.
+    /// The name of the server's executable.
     pub(crate) fn server(self) -> &'static str {
         match self {
             Flavour::Mariadb => "mariadbd",
@@ -36,7 +36,7 @@ impl Flavour {
         }
     }
 
-    /// Debian's package.
+    /// The Debian package that provides this flavour's server.
     pub(crate) fn package(self) -> &'static str {
         match self {
             Flavour::Mariadb => "mariadb-server",

@@ -32,7 +32,7 @@ impl GtidSet {
         self.add(server, (number, number));
     }
 
-    /// The highest number of a server's transactions; 0 where it has none.
+    /// The highest transaction number that this GTID set has for a server's UUID; 0 if it has none.
     pub(crate) fn last_of(&self, server: &str) -> u64 {
         let last = self.0.get(server).and_then(|ranges| ranges.last());
         last.map_or(0, |(_, last)| *last)
@@ -46,7 +46,7 @@ impl GtidSet {
             .sum()
     }
 
-    /// How many of its transactions `other` lacks.
+    /// The number of transactions in this GTID set that `other` lacks.
     pub(crate) fn count_beyond(&self, other: &GtidSet) -> u64 {
         let mut both = other.clone();
         for (server, ranges) in &self.0 {
@@ -55,7 +55,7 @@ impl GtidSet {
         both.count() - other.count()
     }
 
-    /// Whether it has every transaction of `other`.
+    /// Whether this GTID set contains every transaction of `other`.
     pub(crate) fn covers(&self, other: &GtidSet) -> bool {
         other.0.iter().all(|(server, ranges)| {
             let own = self.0.get(server).map(Vec::as_slice).unwrap_or_default();
@@ -66,7 +66,7 @@ impl GtidSet {
         })
     }
 
-    /// Adds the transactions from the first to the last of a range.
+    /// Adds an inclusive range of one server's transaction numbers to the GTID set.
     pub(crate) fn add(&mut self, server: &str, range: (u64, u64)) {
         let ranges = self.0.entry(server.to_owned()).or_default();
         ranges.push(range);

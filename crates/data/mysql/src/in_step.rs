@@ -15,11 +15,13 @@ use crate::install::MysqlInstall;
 use crate::plugin::has_names;
 use crate::server::MysqlHost;
 
-/// The compiled module for MariaDB. Empty if Quorate was built without a C compiler.
+/// The compiled `LD_PRELOAD` library that hardens MariaDB's semi-synchronous replication. Empty if Quorate was built without a C
+/// compiler.
 const OF_MARIADB: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/in_step.so"));
 const OF_MYSQL: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/mysql/relay_sync.so"));
 
-/// The server symbols that MariaDB's module needs. With the first one MariaDB began to count commits whose wait was ended.
+/// The server symbols that our preloaded library for MariaDB needs. The first one appeared when MariaDB began to count commits
+/// whose semi-synchronous wait was ended.
 const NEEDED: [&[u8]; 9] = [
     b"_ZN21Repl_semi_sync_master20report_binlog_updateEP3THDS1_PKcy\0",
     b"rpl_semi_sync_master_enabled\0",
@@ -32,14 +34,14 @@ const NEEDED: [&[u8]; 9] = [
     b"thd_user_name\0",
 ];
 
-/// The server symbols that MySQL's module needs.
+/// The server symbols that our preloaded library for MySQL needs.
 const NEEDED_OF_MYSQL: [&[u8]; 3] = [
     b"_Z19thd_get_current_thdv\0",
     b"_Z24thd_get_security_contextP3THDPP16Security_context\0",
     b"_Z27security_context_get_optionP16Security_contextPKcPv\0",
 ];
 
-/// Serializes the module's installation and load test, since servers that start together use the same file.
+/// Serializes the installation and load test of our preloaded library, since servers that start together use the same file.
 static TRYING: Mutex<()> = Mutex::new(());
 
 /// Installs the preloaded module that hardens semi-synchronous replication, and returns its path. None if it is unavailable for

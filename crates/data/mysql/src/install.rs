@@ -11,18 +11,19 @@ use quorate_engines::{EngineError, EngineRoot, Place, said_by};
 
 use crate::flavour::Flavour;
 
-/// Makes an empty data folder for MariaDB. MySQL's server does that itself.
+/// The script that initializes an empty data folder for MariaDB. MySQL's server does that itself.
 const INSTALLER: &str = "mariadb-install-db";
 /// Where packages put the server; its tools lie in `/usr/bin`.
 const SERVER_PLACES: [&str; 4] = ["/usr/sbin", "/usr/local/sbin", "/usr/libexec", "/usr/bin"];
 const TOOL_PLACES: [&str; 2] = ["/usr/bin", "/usr/local/bin"];
-/// Where an installation that was unpacked somewhere has its tools, and its messages: the makers' archives and Debian's packages.
+/// The subfolders in which an unpacked installation has its tools. The next constant is for its error messages. They cover the
+/// vendors' archives and Debian's packages.
 const TOOL_FOLDERS: [&str; 2] = ["scripts", "bin"];
 const MESSAGE_FOLDERS: [&str; 2] = ["share", "share/mysql"];
 /// The oldest supported MySQL. Older versions use other names for the statements and variables used here.
 const MYSQL_MIN: MysqlVersion = MysqlVersion(8, 0, 26);
 
-/// As in `10.11.19`.
+/// A MySQL or MariaDB version, as in `10.11.19`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MysqlVersion(pub u32, pub u32, pub u32);
 
@@ -37,15 +38,15 @@ impl fmt::Display for MysqlVersion {
 pub struct MysqlInstall {
     /// MySQL or MariaDB.
     pub flavour: Flavour,
-    /// Its version.
+    /// The installation's version.
     pub version: MysqlVersion,
-    /// The server's program.
+    /// The server's executable.
     pub server: PathBuf,
     /// The program that initializes an empty data folder: MariaDB's script, or the server itself.
     pub installer: PathBuf,
-    /// The folder that everything else of the installation is in, where that is not the one that it was built for.
+    /// The installation's base folder (`--basedir`), if it was relocated from the prefix that it was built for.
     base: Option<PathBuf>,
-    /// The installation's location: the host or an engine root.
+    /// Where the installation is: on the host, or in an unpacked container image.
     pub(crate) place: Place,
 }
 
@@ -90,7 +91,7 @@ impl MysqlInstall {
         }])
     }
 
-    /// Why a server in an engine root is not among those of [`MysqlInstall::open_in`].
+    /// Why [`MysqlInstall::open_in`] skipped a server in this unpacked container image, if it did.
     #[must_use]
     pub fn skipped_in(root: &EngineRoot) -> Option<String> {
         let place = Place::within(root);
@@ -107,7 +108,7 @@ impl MysqlInstall {
         self.place.root()
     }
 
-    /// This installation's folder of extra modules, below the node's module folder.
+    /// This installation's subfolder of the node's folder for Quorate's plugins and libraries.
     #[must_use]
     pub fn modules(&self, of_node: &Path) -> PathBuf {
         self.place.modules(of_node)
@@ -120,7 +121,7 @@ impl MysqlInstall {
         Some(option)
     }
 
-    /// The path of one of its tools; the name alone where it is not beside the others.
+    /// The path of one of the installation's tools; only its name if it is not in the installation's tool folder.
     pub(crate) fn program(&self, name: &str) -> PathBuf {
         let beside = [&self.installer, &self.server]
             .into_iter()

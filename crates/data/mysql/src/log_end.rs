@@ -10,7 +10,7 @@ use crate::server::uuid;
 
 const DOING: &str = "find the end of the binary log";
 
-/// The number of the last transaction that a copy has logged or received from the primary with this server id. Blocks.
+/// The number of the last transaction from the primary with this server id that a data folder's binlog or relay log has. Blocks.
 ///
 /// # Errors
 /// [`EngineError::Io`], also if a running server has just removed a file.
@@ -50,7 +50,7 @@ fn last_in(file: &Path, primary: &str) -> io::Result<u64> {
     Ok(last)
 }
 
-/// Whether a copy's binary log ends before a position that it once had.
+/// Whether the binlog in a data folder ends before a position that it once had.
 ///
 /// # Errors
 /// [`EngineError::Io`].

@@ -12,7 +12,7 @@ use quorate_engines::EngineError;
 use crate::binlog::{log_files, number_of};
 use crate::paths::MysqlPaths;
 
-/// The gap between different copies' binlog file numbers. A server can create this many files before names collide.
+/// The gap between the binlog file numbers of a primary and its standby. A server can create this many files before names collide.
 const APART: u64 = 10_000;
 const ZONES: u64 = 3;
 /// The highest binlog file number used. The engines' limit is slightly above it.
@@ -31,7 +31,8 @@ pub fn number_log_apart(
     let numbered = || {
         let last = number_of(&log_files(&data)?.pop().unwrap_or_default())?;
         let number = decide_number(last, epoch, zone.letter());
-        // A server goes on from the highest number in its folder, whether its index lists that file or not.
+        // Create an empty binlog file: a server continues from the highest number in its folder, even if its index does not list
+        // that file.
         File::create(data.join(format!("binlog.{number:06}")))?;
         File::open(&data)?.sync_all()
     };

@@ -22,7 +22,7 @@ const HOUR_S: u64 = 3_600;
 const FOLLOWER_AWAY: Duration = Duration::from_secs(HOUR_S);
 /// Extra binlog retention, so that needed logs survive this long if the expiry setting is not refreshed.
 const MARGIN_S: u64 = 1_800;
-/// How much older than the archive's end a file must be to count as archived.
+/// How much older than the end of the archived log a binlog file must be to count as archived.
 const ARCHIVED_MARGIN: Duration = Duration::from_secs(10);
 
 /// When a server started, and when it had last written its log before that.
@@ -35,7 +35,7 @@ pub(crate) struct Started {
 impl Started {
     /// Records the start time and the last binlog write. Call it before the server starts, which opens a new binlog file.
     pub(crate) fn now(data: &Path) -> Started {
-        // A new database has no log, and the server itself reports one that it cannot read.
+        // Ignore errors: a new database has no binlog, and the server itself reports an unreadable one.
         let last = log_files(data).ok().and_then(|mut files| files.pop());
         let written = last.and_then(|file| fs::metadata(data.join(file)).ok()?.modified().ok());
         let age = written.and_then(|written| written.elapsed().ok());
@@ -53,8 +53,8 @@ impl Started {
     }
 }
 
-/// Has the server keep the logs that are needed. `archived_until` is the time before which all that was logged is in an archive;
-/// none where no archive waits for the log.
+/// Sets the server's binlog expiry so that all needed files stay. The binlog is archived up to the time `archived_until`, which is
+/// none if no archive needs it.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -75,7 +75,7 @@ pub async fn keep_logs(
     server.run(DOING, &set).await
 }
 
-/// Whether users have asked the server to keep its logs, as those do whose own programs read them.
+/// Whether users have configured a binlog retention, as they do for their own CDC clients.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -87,7 +87,7 @@ pub async fn is_log_read_by_users(server: &RunningMysql) -> Result<bool, EngineE
 struct LogFile {
     name: String,
     bytes: u64,
-    /// The time since its last write.
+    /// The time since the binlog file was last written.
     age: Duration,
 }
 
@@ -150,7 +150,7 @@ pub async fn purge_logs_beyond(
     if purged == 0 {
         return Ok(false);
     }
-    // The server itself keeps the files that a reader or its own recovery needs.
+    // The server itself spares the binlog files that a connected client or its own recovery needs.
     let purge = format!("PURGE BINARY LOGS TO '{}'", files[purged].name);
     server
         .ask_apart("remove binary logs", &[super::writes::WAIT, &purge])

@@ -21,11 +21,11 @@ const REMOVE: u8 = b'D';
 /// Maximum length of a path in the stream, far above the server's own limit.
 const PATH_BYTES_MAX: u64 = 4096;
 const BLOCK_BYTES: u64 = 1 << 20;
-/// How far reading the stream may run ahead of storing it: in blocks of one file, and in files.
+/// How far reading a backup stream may run ahead of storing it, in blocks of one file. The next constant limits the files.
 const BLOCKS_AHEAD: usize = 16;
 const FILES_AHEAD: usize = 4;
 
-/// Gives each tablespace to `store`, and writes all other files below `rest`. Blocks.
+/// Splits mariadb-backup's stream: passes each InnoDB tablespace to `store`, and writes all other files below `rest`. Blocks.
 pub(crate) fn split(
     stream: impl Read + Send,
     rest: &Path,
@@ -50,7 +50,7 @@ pub(crate) fn split(
     })
 }
 
-/// A tablespace as it arrives.
+/// A reader of one InnoDB tablespace's blocks, as they arrive in a backup stream.
 struct Blocks {
     coming: Receiver<Vec<u8>>,
     present: Cursor<Vec<u8>>,
@@ -67,7 +67,7 @@ impl Read for Blocks {
     }
 }
 
-/// Where a file's chunks go.
+/// The destination of one file's chunks in a backup stream.
 enum Target {
     /// The file is streamed to the storing thread over this channel. Also holds the number of bytes sent so far.
     HandedOn(SyncSender<Vec<u8>>, u64),
@@ -139,7 +139,7 @@ impl<R: Read> Splitter<'_, R> {
         Ok(())
     }
 
-    /// Opens a file unless it is open. One that comes again replaces the earlier one.
+    /// Opens a destination for a file of the backup stream, unless it is open. A file that is sent again replaces the earlier one.
     fn begin(&mut self, path: &Path) -> io::Result<()> {
         if self.open.contains_key(path) {
             return Ok(());
@@ -241,7 +241,7 @@ mod tests {
         [payload(path, 0, text), chunk(END, path, &[])].concat()
     }
 
-    /// The tablespaces, as `path=content`.
+    /// Splits a test backup stream, and returns the tablespaces in it as `path=content`.
     fn handed_on(chunks: &[Vec<u8>], rest: &Path) -> io::Result<Vec<String>> {
         let mut stored = Vec::new();
         split(&chunks.concat()[..], rest, |path, content| {

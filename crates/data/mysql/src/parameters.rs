@@ -86,7 +86,7 @@ impl RunningMysql {
         Ok(())
     }
 
-    /// Sets every parameter that has another value in the server. Not every variable can stand in the configuration file.
+    /// Applies every parameter whose value differs in the running server. Not every variable can be set in the configuration file.
     pub(crate) async fn take_all(&self, config: &MysqlConfig) -> Result<(), EngineError> {
         // Apply the parameters in two passes, since one variable may limit another's value.
         for name in config.parameters.keys().chain(config.parameters.keys()) {
@@ -169,7 +169,7 @@ impl RunningMysql {
         Ok(rows.first().and_then(|row| row.get(0)).flatten())
     }
 
-    /// The value that a server has chosen in place of the one that it was given.
+    /// A variable's actual value, if the server adjusted the requested one; otherwise none.
     async fn adjusted(&self, name: &str, asked: &str) -> Result<Option<String>, EngineError> {
         // Character sets and collations have aliases, so a different name does not mean a different value.
         if is_of_characters(name) {
@@ -206,7 +206,7 @@ impl RunningMysql {
         }
     }
 
-    /// Gives the server its time zone: it may not have known the name when it started.
+    /// Sets the running server's `time_zone`. The server may not have known the zone's name when it started.
     pub(crate) async fn take_time_zone(&self) -> Result<(), EngineError> {
         let config = self.config().await;
         if config.parameters.contains_key(TIME_ZONE) {

@@ -55,20 +55,19 @@ pub(crate) fn any_table_file(
     Ok(false)
 }
 
-/// Where one server keeps its files.
+/// The paths of one MySQL or MariaDB server's files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MysqlPaths {
     folder: EngineFolder,
-    /// The folder with its certificates and logs.
+    /// The folder with the server's certificates and logs.
     home: EngineFolder,
 }
 
 impl MysqlPaths {
-    /// The layout below `root`: lock, certificates and sockets lie where those of any other engine would. Touches nothing.
+    /// Computes a server's paths below `root`, without I/O. Its lock, certificates and sockets are placed as for any other engine.
     ///
     /// # Errors
-    /// [`EngineError::Io`] when the current folder is unknown and `root` is relative, or when the socket's path would be
-    /// too long.
+    /// [`EngineError::Io`] when the current folder is unknown and `root` is relative, or when the socket's path would be too long.
     pub fn new(root: &Path, account: &EngineAccount) -> Result<MysqlPaths, EngineError> {
         let folder = EngineFolder::new(root, account, SOCKET_NAME)?;
         Ok(MysqlPaths {
@@ -77,7 +76,7 @@ impl MysqlPaths {
         })
     }
 
-    /// The layout of a server at `root`, inside this folder, which shares the certificates and logs.
+    /// Computes the paths of a helper server at `root`, inside this server's folder. Both share certificates and logs.
     ///
     /// # Errors
     /// As [`MysqlPaths::new`].
@@ -96,7 +95,7 @@ impl MysqlPaths {
         &self.folder
     }
 
-    /// The member's folder.
+    /// The database server's top folder.
     #[must_use]
     pub fn root(&self) -> &Path {
         self.folder.root()
@@ -168,16 +167,16 @@ impl MysqlPaths {
         self.home.sql_server_tls()
     }
 
-    /// This member's TLS client certificate files, for replication.
+    /// This server's TLS client certificate files, for replication.
     #[must_use]
     pub fn client_tls(&self) -> TlsFiles {
         self.home.tls("client")
     }
 
-    /// Makes the folders, owned by `account`, and checks that it can reach them.
+    /// Creates the database server's folders, owned by `account`, and checks that the account can reach them.
     ///
     /// # Errors
-    /// [`EngineError::Unreachable`] names the folder above that shuts the account out; [`EngineError::Io`].
+    /// [`EngineError::Unreachable`] names the ancestor folder that the account cannot enter; [`EngineError::Io`].
     pub fn prepare(&self, account: &EngineAccount) -> Result<(), EngineError> {
         self.folder.prepare(account)
     }
@@ -231,7 +230,7 @@ impl MysqlPaths {
     }
 
     /// Removes the replication metadata and the relay log. The server is then reconfigured, and fetches the transactions that it
-    /// lacks. A view of a follower's volume may hold half-written metadata, which no SQL command can clear.
+    /// lacks. A snapshot of a replica's volume may hold half-written metadata, which no SQL command can clear.
     fn forget_source(&self) -> io::Result<()> {
         for entry in fs::read_dir(self.data())? {
             let entry = entry?;

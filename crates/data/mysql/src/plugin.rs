@@ -34,20 +34,20 @@ struct Plugin {
 
 /// How a plugin's compatibility with a server version is tested.
 enum Trial {
-    /// The server runs a test query on an empty data folder.
+    /// The plugin is tested by having the server run a query on an empty data folder.
     Answer {
         /// The test query. It fails if the plugin was not loaded, and crashes the server if it is incompatible.
         question: &'static str,
-        /// The server option for the test.
+        /// The server's command-line option for the plugin's compatibility test.
         option: &'static str,
     },
     /// The server checks the plugin's interface itself, and must export these symbols.
     Names {
         all: &'static [&'static [u8]],
-        /// Alternative symbols. If any are listed, the server needs one of them.
+        /// Alternative symbols: if any are listed, the server must export at least one of them.
         one_of: &'static [&'static [u8]],
     },
-    /// The plugin is preloaded, and terminates an incompatible server at once.
+    /// The plugin is tested by preloading it: it terminates an incompatible server at once.
     Preload,
 }
 
@@ -110,7 +110,7 @@ static TOKENS_OF_MYSQL: Plugin = Plugin {
     ..TOKENS
 };
 
-/// The feature that is lost if a server does not load [`LIMITS`].
+/// The feature that users lose if a server does not load the plugin [`LIMITS`].
 pub(crate) const LIMITS_LOSS: &str = "the plugin that keeps SUPER and FILE from the master user";
 
 static LIMITS: Plugin = Plugin {
@@ -193,8 +193,8 @@ pub fn lacks_tokens(host: &MysqlHost) -> Option<String> {
 }
 
 impl MysqlHost {
-    /// Why members of clusters lack what Aurora's drivers ask for; none where they have it. As [`lacks_tokens`], it starts no
-    /// server.
+    /// Why Aurora cluster members cannot answer the queries of AWS's Aurora client drivers; none if they can. Like
+    /// [`lacks_tokens`], it starts no server.
     #[must_use]
     pub fn lacks_aurora_tables(&self) -> Option<String> {
         let plugin = match self.install.flavour {
@@ -300,7 +300,7 @@ pub(crate) async fn provide(
     if found.all().count() == 0 {
         return None;
     }
-    // The combined folder needs no test: each plugin has passed its own.
+    // The folder that combines all plugins needs no compatibility test: each plugin has passed its own.
     if !found.folder.is_dir()
         && let Err(error) = fill_whole(host, &found)
     {
@@ -391,7 +391,7 @@ fn fill(host: &MysqlHost, folder: &Path, plugins: &Plugins) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether the server's program has these symbols.
+/// Whether the server's executable exports these symbols.
 pub(crate) fn has_names(host: &MysqlHost, names: &[&[u8]]) -> Result<(), String> {
     let program = read_server(host)?;
     names.iter().try_for_each(|name| has_name(&program, name))
@@ -413,7 +413,7 @@ fn has_name(program: &[u8], name: &[u8]) -> Result<(), String> {
     ))
 }
 
-/// Has the server's program load a plugin, under the confinement that servers have.
+/// Tests a plugin by having the server's executable load it, in the usual sandbox.
 async fn preloads(host: &MysqlHost, paths: &MysqlPaths, plugin: &Path) -> Result<(), EngineError> {
     let preload = format!("LD_PRELOAD={}", plugin.display());
     let mut command = ["/usr/bin/env", "LD_BIND_NOW=1", &preload]
@@ -427,7 +427,7 @@ async fn preloads(host: &MysqlHost, paths: &MysqlPaths, plugin: &Path) -> Result
     run(host, paths, "mysqld-plugin-trial", command).await
 }
 
-/// Runs a test query in the server's program, on an empty data folder.
+/// Tests a plugin by having the server's executable run a query on an empty data folder.
 async fn answers(
     host: &MysqlHost,
     paths: &MysqlPaths,

@@ -17,48 +17,48 @@ use crate::binlog::{
 use crate::event_orders::EventOrders;
 use crate::gtid_set::GtidSet;
 
-/// One member's archived binlog. After a promotion, the archive continues with the new primary's binlog.
+/// The archived binlog of one primary. After a promotion, the archive continues with the new primary's binlog.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct BinlogLeg {
-    /// Its files, in order.
+    /// The binlog's files, in order.
     pub files: Vec<BinlogFile>,
-    /// Whether this binlog was archived after the restore's target time. The log between the previous member's binlog and this
-    /// one was then not fetched.
+    /// Whether this binlog was archived after the restore's target time. The log between the previous primary's binlog and this one
+    /// was then not fetched.
     pub is_later: bool,
-    /// When its end was archived, where that is known.
+    /// When the end of this binlog was archived, if known.
     pub archived_at: Option<UnixMillis>,
 }
 
 /// One file of an archived log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BinlogFile {
-    /// Where it lies.
+    /// The path of the binlog file.
     pub path: PathBuf,
     /// Bytes archived before the restore's target time. They are replayed whatever their timestamps, because sessions may set
     /// their own.
     pub early_bytes: u64,
 }
 
-/// Where a replay ends.
+/// The point at which a restore stops replaying the binlog.
 #[derive(Debug, Clone)]
 pub(crate) enum Until {
-    /// At a point in time; without one, at the log's end.
+    /// The replay stops at this point in time; without one, at the binlog's end.
     PointInTime(Option<UnixMillis>),
     /// The replay stops before the first transaction that is not in this GTID set.
     Seen(GtidSet),
 }
 
-/// The relay logs that bring a copy to a point in time.
+/// The relay logs that roll a restored backup forward to a point in time.
 #[derive(Debug)]
 pub(crate) struct Relay {
     folder: PathBuf,
-    /// The prefix of the files' names.
+    /// The prefix of the relay log files' names.
     stem: &'static str,
-    /// The range of transaction timestamps that count as after the restore's target, in the current member's binlog.
+    /// The range of transaction timestamps that count as after the restore's target time, in the binlog being read.
     late_us: Range<u64>,
-    /// The transactions to include, if the target is a GTID set and not a time.
+    /// The transactions to replay, if the restore ends at a GTID set and not at a time.
     seen: Option<GtidSet>,
-    /// The names of the files, in order.
+    /// The names of the relay log files, in order.
     pub(crate) files: Vec<String>,
     /// The GTIDs that the restored copy will have once these relay logs are applied.
     pub(crate) reached: GtidSet,
@@ -127,7 +127,7 @@ impl Relay {
     }
 
     /// Copies the needed transactions of one binlog file into a relay log. The starting GTIDs of the next file and of the next
-    /// member's binlog bound them.
+    /// primary's binlog bound them.
     fn add(
         &mut self,
         file: &BinlogFile,

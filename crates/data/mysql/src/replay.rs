@@ -32,7 +32,7 @@ const RELAY_STEM: &str = "relay-restore";
 /// with error 1755.
 const PARALLEL_SINCE: MysqlVersion = MysqlVersion(8, 4, 0);
 
-/// The statements and status columns of the restore's replication channel.
+/// The SQL statements and status columns for the replication channel through which a restore replays the binlog.
 struct Channel {
     /// The start of the statement that configures the channel. The first relay log's name and position are appended.
     change: &'static str,

@@ -35,7 +35,7 @@ const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
 /// How long a stopping server may take to finish its commits and disconnect its replicas.
 const QUIET_MAX: Duration = Duration::from_secs(1);
 
-/// A started server. Dropping it kills what it runs.
+/// A started MySQL or MariaDB server. Dropping it kills the server's processes.
 #[derive(Debug)]
 pub struct RunningMysql {
     process: EngineProcess,
@@ -105,7 +105,7 @@ impl RunningMysql {
         }
     }
 
-    /// A session of the administrator for what takes long, or holds locks.
+    /// Opens a separate administrator session, for statements that are slow or hold locks.
     pub(crate) fn session(&self) -> AdminConnection {
         self.admin.another()
     }
@@ -186,7 +186,7 @@ impl RunningMysql {
         }
     }
 
-    /// The member's folder.
+    /// The paths of the server's files.
     #[must_use]
     pub fn paths(&self) -> &MysqlPaths {
         &self.paths
@@ -358,7 +358,7 @@ impl RunningMysql {
         Ok(())
     }
 
-    /// Tells the server who the cluster's members are; see [`crate::AuroraFacts::members`].
+    /// Passes the server its Aurora cluster's list of instances; see [`crate::AuroraFacts::members`].
     ///
     /// # Errors
     /// [`EngineError::Mysql`], [`EngineError::Parameter`].

@@ -1,4 +1,4 @@
-//! Starts a server on a member's folder.
+//! Starts a MySQL or MariaDB server on its folder.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -29,12 +29,13 @@ pub struct MysqlHost {
     pub account: EngineAccount,
     /// The supervisor program under which the servers and tools run.
     pub guard: GuardProgram,
-    /// The folder of the extra modules that servers load.
+    /// The folder of Quorate's plugins and libraries that servers load.
     pub modules: PathBuf,
 }
 
 impl MysqlHost {
-    /// The programs' view of the file system: it includes the member's folder, its socket folder, and the extra modules.
+    /// Describes the mounts with which the engine's executables run. They include the server's folder, its socket folder, and
+    /// Quorate's plugins.
     pub(crate) fn view(&self, paths: &MysqlPaths) -> MountView {
         let folder = paths.home();
         let socket = paths.folder().socket();
@@ -48,7 +49,7 @@ impl MysqlHost {
     }
 }
 
-/// One member's server, running or not.
+/// One MySQL or MariaDB server, running or not.
 #[derive(Debug, Clone)]
 pub struct MysqlServer {
     host: MysqlHost,
@@ -57,7 +58,7 @@ pub struct MysqlServer {
 }
 
 impl MysqlServer {
-    /// A server on `paths`. Touches nothing.
+    /// Describes a server on `paths`, without I/O.
     #[must_use]
     pub fn new(host: MysqlHost, paths: MysqlPaths, limits: Limits) -> MysqlServer {
         MysqlServer {
@@ -67,7 +68,7 @@ impl MysqlServer {
         }
     }
 
-    /// The member's folder.
+    /// The paths of the server's files.
     #[must_use]
     pub fn paths(&self) -> &MysqlPaths {
         &self.paths

@@ -82,7 +82,8 @@ of_users());
                 ..UserSession::default()
             }
         }));
-        // Only the leader of a group commit shows that it waits for the standby.
+        // Only the leader of a group commit shows that it waits for the standby. So attribute that wait to all sessions that wait
+        // for the log.
         if sessions.iter().any(|it| it.wait == Wait::Standby) {
             sessions
                 .iter_mut()

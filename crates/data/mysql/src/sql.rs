@@ -1,4 +1,4 @@
-//! MySQL and MariaDB behind the traits that services call.
+//! Implements the engine-independent SQL server traits for MySQL and MariaDB.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -206,7 +206,7 @@ impl SqlServer for RunningMysql {
 pub struct MysqlUpgradeTool {
     /// The upgrade tool of the target version.
     pub tool: MysqlUpgrade,
-    /// The server that runs on the data.
+    /// The running server whose data is to be upgraded.
     pub server: Arc<RunningMysql>,
 }
 

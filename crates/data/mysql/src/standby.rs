@@ -25,7 +25,7 @@ pub(crate) const USER_PREFIX: &str = "rdsstandby_";
 pub(crate) const FOREVER_MS: &str = "315360000000";
 /// MySQL's largest semi-synchronous timeout: seven weeks. A primary that loses its node is killed long before that.
 pub(crate) const MYSQL_FOREVER_MS: &str = "4294967295";
-/// How long a commit may wait for a follower that may still be far behind.
+/// How long a commit may wait for a standby that is not yet in sync, and may still be far behind.
 const LISTEN_MS: &str = "100";
 const ONCE_MAX: Duration = Duration::from_millis(200);
 const POLL_EVERY: Duration = Duration::from_millis(10);
@@ -39,7 +39,7 @@ const PROBE: &str =
 pub(crate) const NO_SUCH_THREAD: u16 = 1094;
 pub(crate) const NO_SUCH_TABLE: u16 = 1146;
 
-/// The replication account of one incarnation of a standby.
+/// The name of the replication account for one incarnation of a standby.
 #[must_use]
 pub fn standby_user(life: &str) -> String {
     format!("{USER_PREFIX}{:016x}", fnv1a(life.as_bytes()))
@@ -109,7 +109,8 @@ pub async fn standby_state(server: &RunningMysql) -> Result<StandbyState, Engine
     })
 }
 
-/// Asks the standby for an acknowledgement, which comes once it has everything.
+/// Enables semi-synchronous replication with a short timeout, and commits a heartbeat. The standby acknowledges it once it has
+/// caught up.
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
@@ -118,7 +119,7 @@ pub async fn listen_to_standby(server: &RunningMysql) -> Result<(), EngineError>
     probe(server).await
 }
 
-/// Makes a commit that the standby acknowledges. Clients may wait for one: see `in_step`.
+/// Commits a heartbeat for the standby to acknowledge. Clients' commits may be waiting for such an acknowledgement: see `in_step`.
 ///
 /// # Errors
 /// [`EngineError::Mysql`].
@@ -173,7 +174,7 @@ async fn pass_barrier(server: &RunningMysql) -> Result<(), EngineError> {
         let before = Counters::read(server).await?;
         probe(server).await?;
         let after = Counters::read(server).await?;
-        // The probe proves the standby in sync only if no commit completed unacknowledged meanwhile.
+        // The heartbeat commit proves the standby in sync only if no commit completed unacknowledged meanwhile.
         if after.is_on && after.alone == before.alone {
             return Ok(());
         }

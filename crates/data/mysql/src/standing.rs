@@ -104,7 +104,7 @@ const DEFAULTS_OF_MYSQL: Settings = &[
     ("performance_schema", "OFF"),
 ];
 
-/// The plugins of its installation that a server loads.
+/// The stock plugins that a server of this flavour loads.
 pub(crate) fn loaded(flavour: Flavour) -> &'static str {
     match flavour {
         Flavour::Mariadb => "",

@@ -23,7 +23,7 @@ use crate::writes::{LOCK_WAIT_TIMEOUT, WAIT};
 const STAND_MAX: Duration = Duration::from_secs(10);
 const POLL_EVERY: Duration = Duration::from_millis(1);
 
-/// A guard that keeps a server paused until it is dropped.
+/// An RAII guard that keeps a server's process paused until it is dropped.
 struct Standing(Pid);
 
 impl Standing {

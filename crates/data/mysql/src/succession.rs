@@ -1,4 +1,4 @@
-//! SQL for handing a cluster reader's clients over from its old server process to a replacement.
+//! SQL for handing an Aurora reader's clients over from its old server process to a replacement.
 
 use std::time::Duration;
 

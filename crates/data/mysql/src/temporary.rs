@@ -17,7 +17,7 @@ use crate::running::RunningMysql;
 use crate::standby::NO_SUCH_THREAD;
 use crate::{ADMIN_USER, REPLICATION_USER};
 
-/// The file that `innodb_temp_data_file_path` names.
+/// The file of InnoDB's shared temporary tablespace, as `innodb_temp_data_file_path` names it.
 const SHARED: &str = "ibtmp1";
 /// How long to wait for killed sessions to end. Their rollback can take much longer, and other sessions' files must be watched
 /// meanwhile.

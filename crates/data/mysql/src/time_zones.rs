@@ -15,7 +15,7 @@ use crate::running::RunningMysql;
 
 /// The latest time zone transition to load: the server's timestamps are 32-bit seconds.
 const SECONDS_MAX: i64 = i32::MAX as i64;
-/// Rows in one statement: a few hundred kilobytes, which fit into a packet.
+/// Maximum time zone rows in one `INSERT`: a few hundred kilobytes, which fit into a packet.
 const ROWS_MAX: usize = 10_000;
 /// Prefixes of zone names to skip. They duplicate the other zones, without and with leap seconds.
 const COPIES: [&str; 2] = ["posix/", "right/"];

@@ -1,4 +1,4 @@
-//! Runs the programs of MySQL and MariaDB on a member's folder, and makes an empty data folder with one of them.
+//! Runs the tools of MySQL and MariaDB on a server's folder, and initializes an empty data folder.
 
 use std::ffi::OsString;
 use std::fs;
@@ -76,7 +76,7 @@ pub(crate) fn option(name: &str, value: &Path) -> OsString {
     option
 }
 
-/// Runs a program on a member's folder, as the engines' account, to its end.
+/// Runs a tool on a server's folder as the engines' account, and waits for it to exit.
 pub(crate) async fn run(
     host: &MysqlHost,
     paths: &MysqlPaths,

@@ -12,7 +12,7 @@ use crate::binlog::{Event, LogReader, end_of, log_files};
 use crate::gtid_set::GtidSet;
 use crate::words::Words;
 
-/// The bounds of a checksum snapshot's position in the binlog.
+/// The binlog positions between which a checksum pass took its consistent snapshot.
 pub(crate) struct Window {
     /// The GTIDs executed shortly before the snapshot.
     pub(crate) before: GtidSet,
@@ -53,7 +53,8 @@ impl Touched {
                 .filter(|until| until.file == *file);
             while let Some(event) = log.next_event()? {
                 if let Event::Begin(begun) = event {
-                    // A replay stops at the first transaction outside the snapshot, so all later ones count as unseen too.
+                    // A restore's replay stops at the first transaction outside the snapshot, so all later ones count as outside it
+                    // too.
                     is_seen &= window.seen.contains(&begun.server, begun.number);
                     is_unsure &= until.is_none_or(|until| log.position() < until.position);
                     is_near = is_seen || is_unsure;

@@ -17,7 +17,7 @@ const SYNTAX_ERROR: u16 = 1064;
 /// Maximum size of a stored program that is checked. Twice this fits into the smallest default `max_allowed_packet`.
 const TEXT_BYTES_MAX: usize = 1 << 20;
 
-/// The definition of a stored program, as it was logged.
+/// The definition of a stored program (routine, trigger or event), as the binlog has it.
 #[derive(Debug)]
 pub(crate) struct Program {
     sql_mode: u64,
@@ -52,7 +52,7 @@ pub(crate) async fn has_unparsable(
     let session = server.session();
     for Program { sql_mode, text } in programs {
         let text = hex::encode(text);
-        // Without a default database the parser gives up at the program's name.
+        // Select a default database first: without one, the parser gives up at the stored program's name.
         for sql in [
             "USE mysql",
             &format!("SET @program = _utf8mb4 X'{text}', sql_mode = {sql_mode}"),

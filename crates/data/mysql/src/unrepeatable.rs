@@ -104,7 +104,7 @@ pub(crate) fn is_unrepeatable(flavour: Flavour, statement: &[u8]) -> bool {
     false
 }
 
-/// Whether a word in an `ADD` can be the name of the new column, so that a type follows.
+/// Whether a word in `ALTER TABLE … ADD` can be the name of the new column, so that a type follows.
 fn is_column_name(word: &str) -> bool {
     const BEFORE_NAMES: [&str; 5] = ["add", "after", "column", "constraint", "exists"];
     word.starts_with(|first: char| first == '`' || first == '_' || first.is_alphanumeric())

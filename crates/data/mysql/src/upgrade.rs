@@ -24,7 +24,7 @@ const WITHOUT_NATIVE: MysqlVersion = MysqlVersion(9, 0, 0);
 const MARIADB_TOOL: &str = "mariadb-upgrade";
 const CHECK_MAX: Duration = Duration::from_secs(60);
 
-/// An upgrade of the data of one server, into the folder of another.
+/// A major version upgrade of one server's data, into a separate folder.
 #[derive(Debug, Clone)]
 pub struct MysqlUpgrade {
     from: MysqlPaths,

@@ -24,7 +24,7 @@ fn texts<const N: usize>(row: &Row) -> [String; N] {
 }
 
 impl RunningMysql {
-    /// Every global variable.
+    /// Describes every global system variable of the server.
     pub(crate) async fn describe_variables(
         &self,
         install: &MysqlInstall,
@@ -217,7 +217,7 @@ impl RunningMysql {
         Ok(rows.iter().flat_map(texts::<1>).next())
     }
 
-    /// The code of the error with which the server refuses a statement.
+    /// Runs a statement, and returns the server's error code if it refuses; none if it succeeds.
     async fn refusal(&self, statement: &str) -> Result<Option<u16>, EngineError> {
         match self.run(DOING, statement).await {
             Ok(()) => Ok(None),
@@ -242,7 +242,7 @@ fn signed(min: String, max: String) -> (String, String) {
     }
 }
 
-/// The options in the text of `--verbose --help`, with their descriptions.
+/// Parses the options and their descriptions from the output of `mysqld --verbose --help`.
 fn options_of(help: &str) -> BTreeMap<String, String> {
     let entries = help.split("\n  -").skip(1).filter_map(|entry| {
         let entry = entry

@@ -18,7 +18,7 @@ pub const FREE_STORAGE_ROLE: &str = "rds_free_storage";
 pub(crate) const WAIT: &str = "SET SESSION lock_wait_timeout = 1";
 /// Keeps a session's statements out of the binary log.
 pub(crate) const UNLOGGED: &str = "SET SESSION sql_log_bin = 0";
-/// MySQL's code for a lock that was not had in time.
+/// MySQL's error code for a lock wait timeout.
 pub(crate) const LOCK_WAIT_TIMEOUT: u16 = 1205;
 
 impl RunningMysql {

@@ -12,7 +12,7 @@ use quorate_engines::logins::TokenLogins;
 use quorate_engines::{Deadline, EngineAccount, Limits, MemberPaths};
 use quorate_postgres::{PostgresConfig, PostgresHost, PostgresServer, find_postgres};
 
-/// The pause between two renewals of a node's lease.
+/// The interval between renewals of the test node's lease.
 const RENEWAL: Duration = Duration::from_millis(100);
 const READY_WITHIN: Duration = Duration::from_secs(30);
 
@@ -31,8 +31,8 @@ fn main() -> ExitCode {
     }
 }
 
-/// `node ROOT PORT LEASE_MS`: serves the member at ROOT with a lease that it renews for as long as
-/// it runs; says `ready` when the server is.
+/// Runs a test node, `node ROOT PORT LEASE_MS`: starts the server in ROOT, and renews its lease for as long as it runs. Prints
+/// `ready` once the server is.
 #[tokio::main(flavor = "multi_thread", worker_threads = 2)]
 async fn node(args: Vec<OsString>) -> Result<(), Box<dyn std::error::Error>> {
     let text = |at: usize| {

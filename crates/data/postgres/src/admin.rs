@@ -19,7 +19,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The database to connect to until the administrator's own has been created.
 const FIRST_DATABASE: &str = "postgres";
 
-/// Opens the administrator's connections, and caches one of them.
+/// Opens Quorate's administrator connections to a server, and caches one of them.
 #[derive(Debug)]
 pub(crate) struct AdminConnections {
     socket: PathBuf,

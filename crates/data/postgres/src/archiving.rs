@@ -43,7 +43,7 @@ impl RunningPostgres {
         let doing = "mark the log";
         let admin = self.admin().await?;
         ask(&admin, doing, "SELECT pg_current_xact_id()::text", &[]).await?;
-        // Read this before the position, so that the next poll notices a commit in between.
+        // Read the token of ended transactions before the WAL position, so that the next poll notices a commit in between.
         let ended = get(&ask(&admin, doing, ENDED, &[]).await?[0], 0)?;
         let rows = ask(&admin, doing, PLACE, &[]).await?;
         let (position, timeline): (String, String) = (get(&rows[0], 0)?, get(&rows[0], 1)?);

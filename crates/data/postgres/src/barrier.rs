@@ -25,7 +25,7 @@ use crate::error::sql_error;
 use crate::probe;
 use crate::running::RunningPostgres;
 
-/// A name that no standby has.
+/// A value for `synchronous_standby_names` that matches no standby, so that every commit waits.
 const NOBODY: &str = "quorate_barrier";
 /// A statement that changes no data but writes WAL, so that its commit waits for the synchronous standby.
 const PROBE: &str = "SELECT pg_logical_emit_message(true, 'quorate', 'barrier')";
@@ -46,8 +46,8 @@ pub fn waits_from_start(version: EngineVersion) -> bool {
     version.minor >= since
 }
 
-/// Holds the configuration lock during the sync barrier, and restores the previous synchronous standby unless the barrier
-/// completes.
+/// Holds the configuration lock while synchronous replication is being enabled and proven. Restores the previous synchronous
+/// standby unless that completes.
 struct Undo<'a> {
     server: &'a RunningPostgres,
     held: MutexGuard<'a, PostgresConfig>,
@@ -139,7 +139,7 @@ impl RunningPostgres {
         Ok(barrier)
     }
 
-    /// Commits until a commit is seen to wait for the standby.
+    /// Repeats test commits until one is seen to wait for the synchronous standby.
     async fn probe_until_it_waits(&self, admin: &Client) -> Result<Probe, EngineError> {
         loop {
             let probe = self.start_probe().await?;
@@ -183,7 +183,7 @@ impl RunningPostgres {
         }
         let work = async {
             let since = Instant::now();
-            // The probe's commit returns once synchronous replication is off, which also releases all other waiting commits.
+            // The test commit returns once synchronous replication is off, which also releases all other waiting commits.
             finish(self.start_probe().await?.commit).await?;
             let admin = self.admin().await?;
             while !probe::sync_waiters(&admin).await?.is_empty() {

@@ -30,16 +30,16 @@ const DELIVER_WAIT: Duration = Duration::from_secs(2);
 pub enum CancelOutcome {
     /// The request was forwarded to the server.
     Delivered,
-    /// The backend is committing or gone, or the packet is invalid.
+    /// The cancel request was dropped: its backend is committing or gone, or the packet is invalid.
     Dropped,
 }
 
 impl RunningPostgres {
-    /// Hands on one cancel request, as the client sent it.
+    /// Forwards one cancel request to the server, exactly as the client sent it.
     ///
     /// # Errors
-    /// [`EngineError::Sql`] when the backend could not be checked, [`EngineError::Io`] or [`EngineError::Timeout`] when the
-    /// server could not be reached. The request is then not repeated.
+    /// [`EngineError::Sql`] when the backend could not be checked, [`EngineError::Io`] or [`EngineError::Timeout`] when the server
+    /// could not be reached. The request is then not repeated.
     pub async fn deliver_cancel(&self, packet: &[u8]) -> Result<CancelOutcome, EngineError> {
         let Some(pid) = backend_of(packet) else {
             return Ok(CancelOutcome::Dropped);
@@ -90,7 +90,7 @@ mod tests {
         }
         assert_eq!(backend_of(&packet), Some(4711));
         assert_eq!(backend_of(&packet[..15]), None);
-        // A key of 32 bytes, as PostgreSQL 18 gives it.
+        // Test a cancel request with a 32-byte secret key, as PostgreSQL 18 issues.
         let mut long = packet.clone();
         long.extend([7; 28]);
         assert_eq!(backend_of(&long), None);

@@ -26,10 +26,10 @@ const INDEXES: &str = "SELECT quorate_check.bt_index_check(i.indexrelid)
            JOIN pg_am a ON a.oid = c.relam AND a.amname = 'btree'
      WHERE i.indisready AND i.indisvalid";
 
-/// Checks every table and every B-tree of every database; answers how many databases there are.
+/// Checks every table and B-tree index for corruption, and returns the number of databases checked.
 ///
 /// # Errors
-/// [`EngineError::DataUnusable`] names the first thing that is damaged; [`EngineError::Sql`], also with what an index lacks.
+/// [`EngineError::DataUnusable`] names the first corrupt object; [`EngineError::Sql`], also if an index lacks an entry.
 pub async fn check_data(server: &RunningPostgres) -> Result<u64, EngineError> {
     let doing = || sql_error("check the data");
     let admin = server.admin().await?;

@@ -206,7 +206,7 @@ impl Reader {
         Ok(None)
     }
 
-    /// Checksums the range that starts at a page. Also returns the next range's first page.
+    /// Checksums the range of a table that starts at the page `first`. Also returns the next range's first page.
     async fn part(
         &self,
         table: &str,

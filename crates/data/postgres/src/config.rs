@@ -48,18 +48,17 @@ pub(crate) const PRELOAD: &str = "shared_preload_libraries";
 
 /// A custom setting that is on while all client connections are rejected. PostgreSQL itself gives it no meaning.
 pub(crate) const CLOSED: &str = "rds.closed";
-/// Words that would be directives, not settings.
+/// The configuration file's directives, which must not be accepted as setting names.
 const DIRECTIVES: [&str; 3] = ["include", "include_dir", "include_if_exists"];
 
 /// The configuration of one server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PostgresConfig {
-    /// Where it listens for clients and followers.
+    /// The address on which the server listens for clients and replicas.
     pub listen: SocketAddr,
     /// The name shown in process titles.
     pub cluster_name: String,
-    /// The parameter group's values in PostgreSQL's own words. Those that Quorate owns are passed
-    /// over.
+    /// The parameter group's values, as PostgreSQL settings. Settings that Quorate enforces are ignored here.
     pub parameters: BTreeMap<String, String>,
     /// Certificate and key of the server, and the authority that certificates of followers come
     /// from.
@@ -130,7 +129,7 @@ impl PostgresConfig {
         Ok(text)
     }
 
-    /// Whether the log has what logical replication needs.
+    /// Whether the configured WAL level supports logical replication.
     #[must_use]
     pub fn is_logical(&self) -> bool {
         let logical = self.parameters.get("rds.logical_replication");
@@ -238,7 +237,8 @@ impl PostgresConfig {
             format!("hostssl all         {REPLICATION_ROLE}  all cert"),
             format!("host    all         {ADMIN_ROLE},{REPLICATION_ROLE} all reject"),
             format!("host    replication {ADMIN_ROLE},{REPLICATION_ROLE} all reject"),
-            // Gateways try to log in as `rdsprobe` to see whether the server accepts connections. That role does not exist.
+            // Quorate's proxies try to log in as `rdsprobe` to see whether the server accepts connections. That role does not
+            // exist.
             format!("hostnossl {ADMIN_DATABASE} rdsprobe  all scram-sha-256"),
         ];
         if self.parameters.contains_key(CLOSED) {
@@ -334,7 +334,7 @@ fn check_name(name: &str) -> Result<(), EngineError> {
     Ok(())
 }
 
-/// A value as the configuration file's scanner reads it (`guc-file.l`, `DeescapeQuotedString`).
+/// Quotes a value for `postgresql.conf`, as its scanner expects (`guc-file.l`, `DeescapeQuotedString`).
 fn quote(name: &str, value: &str) -> Result<String, EngineError> {
     let mut text = String::with_capacity(value.len() + 2);
     text.push('\'');

@@ -1,4 +1,4 @@
-//! The connection settings for a member's upstream server, used for base backups, replication and rewinds.
+//! The connection settings for a server's replication source (upstream), used for base backups, replication and rewinds.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -10,19 +10,18 @@ use crate::{ADMIN_DATABASE, REPLICATION_ROLE};
 /// Connection options that let a primary detect a dead replica within seconds, whatever its parameter group sets.
 const FOLLOWER_OPTIONS: &str = "-c wal_sender_timeout=5s -c tcp_keepalives_idle=5 -c tcp_keepalives_interval=1 -c tcp_keepalives_count=3";
 
-/// The server upstream of a member.
+/// The connection settings for the server that a replica replicates from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Upstream {
-    /// Its address: an IP address, or a name that the system resolves.
+    /// The replication source's IP address, or a name that the system resolves.
     pub host: String,
-    /// Its port.
+    /// The replication source's port.
     pub port: u16,
-    /// The name that its certificate must hold. `None`: `host` itself. Given, `host` must be an IP
-    /// address.
+    /// The name that the source's TLS certificate must have; `None` for `host` itself. If it is set, `host` must be an IP address.
     pub server_name: Option<String>,
     /// The physical replication slot to follow through.
     pub slot: Option<String>,
-    /// This member's name at its upstream; synchronous replication goes by it.
+    /// The `application_name` under which this replica connects. Synchronous replication identifies the standby by it.
     pub application_name: String,
     /// The certificate of the replication role, its key, and the region's authority.
     pub tls: TlsFiles,

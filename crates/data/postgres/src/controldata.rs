@@ -9,15 +9,15 @@ use quorate_engines::{EngineError, TimelineId, WalPosition};
 pub struct ControlData {
     /// In PostgreSQL's words: `shut down`, `in production`, `shut down in recovery`, …
     pub state: String,
-    /// The same number in a primary and all that were copied from it.
+    /// The database system identifier, which a primary shares with all its physical copies.
     pub system_identifier: u64,
     /// The timeline of the last checkpoint.
     pub timeline: TimelineId,
-    /// Where the last checkpoint stands.
+    /// The WAL position of the last checkpoint.
     pub checkpoint: WalPosition,
     /// How far recovery must go before the data is consistent; zero when it need not.
     pub min_recovery_end: WalPosition,
-    /// The size of a file of the log.
+    /// The size of a WAL segment file.
     pub segment_bytes: u64,
     /// The primary's limits, such as `max_connections`, that a standby must at least match, by their names in the configuration
     /// file (PostgreSQL's manual, "Hot Standby", "Administrator's Overview").
@@ -37,7 +37,7 @@ const FLOORS: [(&str, &str, u64); 4] = [
     ),
 ];
 
-/// Raises settings to at least these numbers.
+/// Raises each setting to at least its minimum in `floors`.
 ///
 /// A sufficient default is not written to the file: removing that line later would make the server report a pending restart.
 pub fn raise_to(settings: &mut BTreeMap<String, String>, floors: &BTreeMap<String, u64>) {
@@ -61,7 +61,7 @@ impl ControlData {
         self.state == "shut down" || self.state == "shut down in recovery"
     }
 
-    /// Reads the tool's output (C locale).
+    /// Parses the output of `pg_controldata`, in the C locale.
     pub(crate) fn parse(text: &str) -> Result<ControlData, EngineError> {
         let field = |name: &'static str| {
             text.lines()

@@ -9,7 +9,7 @@ use std::process::Command;
 
 use quorate_engines::{EngineError, EngineRoot, MountView, Place, said_by};
 
-/// The programs without which an installation is of no use here.
+/// The executables that a PostgreSQL installation must have to be usable.
 const PROGRAMS: [&str; 6] = [
     "postgres",
     "initdb",
@@ -24,8 +24,8 @@ const MAJOR_MIN: u32 = 14;
 /// Where Debian and its relatives put each major version.
 const DEBIAN_ROOT: &str = "/usr/lib/postgresql";
 
-/// The program folders to search in an engine root, besides Debian's: those of Red Hat's packages, source builds, and some
-/// images.
+/// The folders to search for PostgreSQL's executables in an unpacked container image, besides Debian's: those of Red Hat's
+/// packages, source builds, and some images.
 const ROOT_BINS: [&str; 4] = [
     "/usr/local/bin",
     "/usr/bin",
@@ -33,7 +33,7 @@ const ROOT_BINS: [&str; 4] = [
     "/opt/bitnami/postgresql/bin",
 ];
 
-/// Where libraries lie beside the folder of programs: Debian's and Red Hat's packages, and a build of one's own.
+/// The library folders, relative to the parent of the `bin` folder, for Debian's and Red Hat's packages and for source builds.
 const LIBRARY_FOLDERS: [&str; 3] = ["lib", "lib/postgresql", "lib64/postgresql"];
 
 /// A string that the server's executable contains only if it was built with LDAP support (`auth.c`).
@@ -66,11 +66,10 @@ pub struct PostgresInstall {
 }
 
 impl PostgresInstall {
-    /// Opens the installation in one folder of programs.
+    /// Inspects the PostgreSQL installation whose executables are in the folder `bin`.
     ///
     /// # Errors
-    /// [`EngineError::NotInstalled`] names the program that is missing, or the version that cannot
-    /// be read.
+    /// [`EngineError::NotInstalled`] names the executable that is missing, or the version that cannot be read.
     pub fn open(bin: &Path) -> Result<PostgresInstall, EngineError> {
         PostgresInstall::inspect(Place::default(), bin)
     }
@@ -170,13 +169,13 @@ impl PostgresInstall {
         self.version
     }
 
-    /// The folder of its programs.
+    /// The folder of the installation's executables.
     #[must_use]
     pub fn bin(&self) -> &Path {
         &self.bin
     }
 
-    /// Whether a library can be loaded by its name alone; none where it is not known in which folder libraries are.
+    /// Whether the installation has a loadable library of this name; none if its library folder is unknown.
     #[must_use]
     pub fn has_library(&self, name: &str) -> Option<bool> {
         let prefix = self.bin.parent()?;
@@ -193,7 +192,7 @@ impl PostgresInstall {
         self.place.root()
     }
 
-    /// The path of one of its programs, as servers see it.
+    /// The path of one of the installation's executables, inside the installation's root file system.
     #[must_use]
     pub fn program(&self, name: &str) -> PathBuf {
         self.bin.join(name)
@@ -205,17 +204,17 @@ impl PostgresInstall {
         self.place.command(&self.program(name), args, shown)
     }
 
-    /// The file system view of a supervised program, with these host folders visible.
+    /// Describes the mounts with which the installation's executables run, with these host folders visible.
     pub(crate) fn view(&self, shown: &[&Path]) -> MountView {
         self.place.view(&[&self.program("postgres")], shown)
     }
 
-    /// The installation's location: the host or an engine root.
+    /// Where the installation is: on the host, or in an unpacked container image.
     pub(crate) fn place(&self) -> &Place {
         &self.place
     }
 
-    /// Where modules for its servers are kept, below the node's folder of modules.
+    /// This installation's subfolder of the node's folder for Quorate's preloaded libraries.
     #[must_use]
     pub fn modules(&self, of_node: &Path) -> PathBuf {
         self.place.modules(of_node)

@@ -1,8 +1,8 @@
-//! Turns the driver's errors into [`EngineError`].
+//! Converts errors of `tokio_postgres` into [`EngineError`].
 
 use quorate_engines::EngineError;
 
-/// Wraps a driver error with the operation that failed.
+/// Wraps an error of the PostgreSQL client library with the operation that failed.
 pub(crate) fn sql_error(
     doing: impl Into<String>,
 ) -> impl FnOnce(tokio_postgres::Error) -> EngineError {
@@ -14,7 +14,7 @@ pub(crate) fn sql_error(
     }
 }
 
-/// The driver's `Display` says only "db error": prefer the server's own message.
+/// The error's message. The client library's `Display` says only "db error", so the server's own message is preferred.
 fn sql_words(error: &tokio_postgres::Error) -> String {
     error.as_db_error().map_or_else(
         || error.to_string(),

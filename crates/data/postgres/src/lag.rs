@@ -12,8 +12,8 @@ use crate::running::RunningPostgres;
 pub struct FollowerLag {
     /// Bytes of WAL that the upstream has reported and that are not yet replayed.
     pub bytes: u64,
-    /// The lag in milliseconds, at most; 0 when everything received is applied.
-    /// `None` when it has neither applied a commit nor caught up since its start.
+    /// An upper bound on the replication lag in milliseconds; 0 if all received WAL is applied. `None` if the replica has neither
+    /// applied a commit nor caught up since its start.
     pub ms: Option<u64>,
     /// Whether the follower is streaming. If not, these figures freeze while the real lag grows.
     pub streaming: bool,

@@ -63,7 +63,7 @@ pub(crate) fn before_command(host: &PostgresHost) -> io::Result<Vec<OsString>> {
     Ok(vec!["/usr/bin/env".into(), variable])
 }
 
-/// As `before_command`, where this data was made with the bundled locales; else nothing.
+/// The command prefix that selects Quorate's bundled locales, if this data folder was created with them; otherwise empty.
 pub(crate) fn before_command_on(host: &PostgresHost, data: &Path) -> io::Result<Vec<OsString>> {
     if are_used(data) {
         before_command(host)
@@ -79,7 +79,7 @@ fn provide(modules: &Path) -> io::Result<PathBuf> {
         return Ok(folder);
     }
     make_open_dir(modules)?;
-    // Others may unpack concurrently, and any winner's result will do.
+    // Unpack under a unique name: other processes may unpack the locales concurrently, and any winner's result will do.
     let growing = modules.join(format!(
         "{FOLDER}.{}-{:x}",
         std::process::id(),
@@ -112,7 +112,7 @@ fn unpack(packed: &[u8], to: &Path) -> io::Result<()> {
     let mut bytes = Vec::new();
     GzDecoder::new(packed).read_to_end(&mut bytes)?;
     fs::write(to, bytes)?;
-    // Make it readable for the engines, which run as another account.
+    // Make the locale file readable for the engines, which run as another account.
     fs::set_permissions(to, fs::Permissions::from_mode(0o644))?;
     fs::File::open(to)?.sync_all()
 }

@@ -71,7 +71,7 @@ static MASTER_USER: Module = module!(
      replication"
 );
 
-/// The paths of one server's modules; none for an unavailable one.
+/// The paths of the Quorate libraries that one server preloads; none for an unavailable one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Modules {
     pub(crate) commit_guard: Option<PathBuf>,
@@ -88,7 +88,7 @@ impl Modules {
         }
     }
 
-    /// The features that users lose, one for each unavailable module.
+    /// The features that users lose, one for each of Quorate's preloaded libraries that is unavailable.
     pub(crate) fn losses(&self) -> impl Iterator<Item = &'static str> {
         let all = [
             (&self.commit_guard, &COMMIT_GUARD),
@@ -98,7 +98,8 @@ impl Modules {
             .filter_map(|(file, module)| file.is_none().then_some(module.loss))
     }
 
-    /// The modules' paths in load order. The commit guard must be loaded before any other library (`commit_guard.c`).
+    /// The preloaded libraries' paths in load order. `commit_guard.c`, which protects commits from cancels, must be loaded before
+    /// any other library.
     pub(crate) fn in_order(&self) -> impl Iterator<Item = &Path> {
         let modules = [&self.commit_guard, &self.master_user];
         modules.into_iter().filter_map(|module| module.as_deref())
@@ -113,7 +114,7 @@ const FLAGS: [&str; 5] = ["-shared", "-fPIC", "-O2", "-x", "c"];
 /// Timeout for compiling a module, and for its load test.
 const BUILD_WAIT: Duration = Duration::from_secs(10);
 
-/// One build at a time: servers that start together want the same file.
+/// Serializes the builds of preloaded libraries, since servers that start together need the same file.
 static BUILDING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 impl Module {
     async fn provide(&self, host: &PostgresHost, paths: &MemberPaths) -> Option<PathBuf> {
@@ -174,7 +175,7 @@ impl Module {
     }
 }
 
-/// Where a module comes from.
+/// The origin of a preloaded library: embedded in Quorate, or compiled on this host.
 enum Origin<'a> {
     Carried(&'a [u8]),
     /// The module is compiled on this host, from this source and for this major version.

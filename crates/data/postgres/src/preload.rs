@@ -14,7 +14,7 @@ pub(crate) fn preloaded<'m>(
     names.collect::<Vec<_>>().join(", ")
 }
 
-/// Whether the server reads this as a list with a name in it (`SplitDirectoriesString`).
+/// Whether PostgreSQL parses this as a valid, non-empty list of libraries (`SplitDirectoriesString`).
 fn is_list(list: &str) -> bool {
     let mut rest = list;
     loop {

@@ -11,26 +11,26 @@ use crate::error::sql_error;
 /// A server's recovery state and WAL positions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServerState {
-    /// Whether it follows (or recovers), and takes no writes.
+    /// Whether the server is in recovery, as a standby or after a crash, and so accepts no writes.
     pub in_recovery: bool,
-    /// The timeline of its last checkpoint, or that it receives, whichever is later.
+    /// The later of the timeline of the server's last checkpoint, and the timeline that it is streaming.
     pub timeline: TimelineId,
-    /// The timeline in its control file, which is what a rewind to this server goes by.
+    /// The timeline in the server's control file, which `pg_rewind` reads when this server is its source.
     pub checkpoint_timeline: TimelineId,
     /// The server's own WAL flush LSN; `None` in recovery.
     pub flush: Option<WalPosition>,
-    /// Received from upstream and on disk; `None` when nothing was received since its start.
+    /// The WAL position received from the primary and flushed; `None` if nothing was received since the server's start.
     pub receive: Option<WalPosition>,
     /// The replay LSN; `None` if nothing was replayed since the server's start.
     pub replay: Option<WalPosition>,
-    /// Whether it is currently streaming from an upstream.
+    /// Whether the server is currently streaming WAL from another server.
     pub streaming: bool,
-    /// Since when it runs: tells one start from another. Microseconds since the Unix epoch.
+    /// The server's start time, in microseconds since the Unix epoch. It distinguishes one start from another.
     pub started_unix_us: i64,
 }
 
 impl ServerState {
-    /// How far the server has the log on its disk or has applied it.
+    /// The highest WAL position that the server has flushed, received or replayed.
     #[must_use]
     pub fn position(&self) -> WalPosition {
         [self.flush, self.receive, self.replay]
@@ -48,19 +48,19 @@ pub struct ReplicationPeer {
     pub application_name: String,
     /// The walsender's process id.
     pub pid: i32,
-    /// `startup`, `catchup`, `streaming`, `backup` or `stopping`.
+    /// The walsender's state: `startup`, `catchup`, `streaming`, `backup` or `stopping`.
     pub state: String,
     /// `async`, `potential`, `sync` or `quorum`.
     pub sync_state: String,
-    /// Sent up to here.
+    /// The WAL position sent to the replica.
     pub sent: Option<WalPosition>,
-    /// Written by the follower up to here.
+    /// The WAL position that the replica has written.
     pub write: Option<WalPosition>,
-    /// On the follower's disk up to here.
+    /// The WAL position that the replica has flushed to disk.
     pub flush: Option<WalPosition>,
-    /// Applied by the follower up to here.
+    /// The WAL position that the replica has replayed.
     pub replay: Option<WalPosition>,
-    /// How long ago it last answered.
+    /// The time since the replica's last reply.
     pub reply_age: Option<Duration>,
 }
 
@@ -69,9 +69,9 @@ pub struct ReplicationPeer {
 pub struct ReplicationSlot {
     /// The slot's name.
     pub name: String,
-    /// Whether it is a physical one.
+    /// Whether the replication slot is physical, as opposed to logical.
     pub physical: bool,
-    /// The walsender that uses it.
+    /// The PID of the walsender that uses the slot.
     pub active_pid: Option<i32>,
     /// The oldest WAL position that the slot retains.
     pub restart: Option<WalPosition>,

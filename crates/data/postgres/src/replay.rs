@@ -104,7 +104,8 @@ impl PostgresServer {
         raise_to(&mut config.parameters, &survey.limits);
         let target = match survey.last {
             Some(last) => Some(("recovery_target_lsn", last.to_string())),
-            // No transaction follows the target. Pass the time itself, so that the server reports that the WAL ends too early.
+            // No transaction follows the restore's target time. Pass that time itself, so that the server reports that the WAL ends
+            // too early.
             None => to.map(|to| ("recovery_target_time", timestamp(to))),
         };
         if let Some(target) = target {
@@ -163,7 +164,7 @@ fn timestamp(at: UnixMillis) -> String {
 }
 
 /// Recreates missing timeline history files from the newest one, since a server probes them in sequence. Returns the newest
-/// timeline's history.
+/// timeline.
 fn write_ancestors(folder: &Path) -> io::Result<TimelineId> {
     let names = fs::read_dir(folder)?
         .flatten()

@@ -24,7 +24,7 @@ pub struct Bootstrap {
     pub version: EngineVersion,
     /// The master user's name.
     pub master_user: String,
-    /// Its password's verifier: `SCRAM-SHA-256$…`.
+    /// The SCRAM verifier of the master user's password: `SCRAM-SHA-256$…`.
     pub master_verifier: String,
     /// The first database, owned by the master user; `None` when none was asked for.
     pub database: Option<String>,
@@ -40,7 +40,7 @@ const REWIND_FUNCTIONS: [&str; 4] = [
     "pg_read_binary_file(text, bigint, bigint, boolean)",
 ];
 
-/// Predefined roles that reach beyond the database.
+/// PostgreSQL's predefined roles that give access beyond the database, to the server's files and programs.
 const OUTWARD_ROLES: &str =
     "'pg_execute_server_program', 'pg_read_server_files', 'pg_write_server_files'";
 

@@ -43,7 +43,7 @@ pub struct RunningPostgres {
     pub(crate) caught_up_at: Mutex<Option<Instant>>,
 }
 
-/// The arguments that a server was started with.
+/// A newly started server's process, with the paths and settings that it was started with.
 pub(crate) struct Launched {
     pub(crate) process: EngineProcess,
     pub(crate) paths: MemberPaths,
@@ -53,7 +53,7 @@ pub(crate) struct Launched {
 }
 
 impl RunningPostgres {
-    /// The features that users lose, one for each module that the server has not loaded.
+    /// The features that users lose, one for each of Quorate's preloaded libraries that the server lacks.
     pub(crate) fn losses(&self) -> impl Iterator<Item = &'static str> {
         self.modules.losses()
     }
@@ -64,7 +64,7 @@ impl RunningPostgres {
         &self.process
     }
 
-    /// Takes over a server that was just started.
+    /// Wraps a newly started server process in a handle.
     pub(crate) fn adopt(launched: Launched) -> RunningPostgres {
         let Launched {
             process,
@@ -87,7 +87,7 @@ impl RunningPostgres {
         }
     }
 
-    /// The member's folder.
+    /// The paths of the server's files.
     #[must_use]
     pub fn paths(&self) -> &MemberPaths {
         &self.paths
@@ -302,7 +302,7 @@ impl RunningPostgres {
     }
 }
 
-/// When the connection's backend last read the configuration, as text that differs from one time to the next.
+/// The time at which the connection's backend last loaded the configuration, as text that changes with each reload.
 async fn configuration_read_at(client: &Client) -> Result<String, EngineError> {
     let doing = "ask when the configuration was read";
     get(

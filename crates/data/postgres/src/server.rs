@@ -1,4 +1,4 @@
-//! Starts a server on a member's folder.
+//! Starts a PostgreSQL server on its folder.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -23,16 +23,16 @@ pub struct PostgresHost {
     pub install: PostgresInstall,
     /// The OS account that the programs run as.
     pub account: EngineAccount,
-    /// The guard that supervises the programs.
+    /// The supervisor program under which the engine's executables run.
     pub guard: GuardProgram,
-    /// Where the node keeps the modules that it builds for servers. The account must be able to
-    /// reach it, and not to write to it.
+    /// The folder of the libraries that the node builds for servers to preload. The engine account must be able to reach it, but
+    /// not to write it.
     pub modules: PathBuf,
 }
 
 impl PostgresHost {
-    /// The programs' view of the file system, which includes the member's folder, its socket's, the modules, and the folders in
-    /// `also`.
+    /// Describes the mounts with which PostgreSQL's executables run. They include the server's folder, its socket folder, Quorate's
+    /// libraries, and the folders in `also`.
     pub(crate) fn view(&self, paths: &MemberPaths, also: &[&Path]) -> MountView {
         let [folder, socket] = paths.folder().shown();
         self.install
@@ -40,7 +40,7 @@ impl PostgresHost {
     }
 }
 
-/// One member's server, running or not.
+/// One PostgreSQL server, running or not.
 #[derive(Debug, Clone)]
 pub struct PostgresServer {
     host: PostgresHost,
@@ -49,7 +49,7 @@ pub struct PostgresServer {
 }
 
 impl PostgresServer {
-    /// A server on `paths`. Touches nothing.
+    /// Describes a server on `paths`, without I/O.
     #[must_use]
     pub fn new(host: PostgresHost, paths: MemberPaths, limits: Limits) -> PostgresServer {
         PostgresServer {
@@ -59,7 +59,7 @@ impl PostgresServer {
         }
     }
 
-    /// The member's folder.
+    /// The paths of the server's files.
     pub(crate) fn paths(&self) -> &MemberPaths {
         &self.paths
     }

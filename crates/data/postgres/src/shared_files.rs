@@ -45,7 +45,7 @@ pub fn is_replayed(path: &str) -> bool {
             .any(|folder| path.strip_prefix(folder).is_some_and(is_hex))
 }
 
-/// The fork of a file such as `base/5/16384_vm.1`; empty for the main one.
+/// The relation fork in a file name such as `base/5/16384_vm.1`; empty for the main fork.
 fn fork_of(path: &str) -> Option<&str> {
     let ((top, _), (_, name)) = (path.split_once('/')?, path.rsplit_once('/')?);
     let stem = name.split('.').next()?;

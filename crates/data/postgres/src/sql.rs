@@ -1,4 +1,4 @@
-//! PostgreSQL behind the traits that services call.
+//! Implements the engine-independent SQL server traits for PostgreSQL.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -189,7 +189,7 @@ pub struct PostgresUpgradeTool {
     pub tool: PostgresUpgrade,
     /// The configuration of the new version's server during the upgrade, when no client can reach it.
     pub later: PostgresConfig,
-    /// The server that runs on the data.
+    /// The running server whose data is to be upgraded.
     pub server: Arc<RunningPostgres>,
 }
 

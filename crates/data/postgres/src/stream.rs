@@ -16,7 +16,7 @@ use crate::conninfo::Upstream;
 use crate::error::sql_error;
 use crate::{ADMIN_DATABASE, REPLICATION_ROLE};
 
-/// Has a server keep its log from its last checkpoint on, until the session is dropped.
+/// Makes a server retain its WAL from its last checkpoint on, until the returned session is dropped.
 pub(crate) async fn hold_log(upstream: &Upstream) -> Result<Client, EngineError> {
     /// Creates a temporary slot that reserves WAL at once. Disables the idle timeout, which would end the session and the slot.
     const SLOT: &str = "SET idle_session_timeout = 0; SET statement_timeout = '1min';

@@ -9,7 +9,7 @@ use tokio_postgres::Client;
 use crate::probe::{ask, get};
 use crate::{ADMIN_ROLE, REPLICATION_ROLE};
 
-/// Each file with its process and size. Names are `pgsql_tmpPID.N`; a parallel query has a folder of such a name.
+/// Queries each temporary file's owning process and size. Names are `pgsql_tmpPID.N`; a parallel query has a folder of such a name.
 const FILES: &str = "
     SELECT substring(name FROM '^pgsql_tmp([0-9]+)')::int AS pid,
            CASE WHEN isdir THEN (SELECT sum((pg_stat_file(path || '/' || part, true)).size) FROM pg_ls_dir(path, true, false) part)

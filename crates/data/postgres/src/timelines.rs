@@ -14,7 +14,7 @@ pub(crate) struct SegmentPart {
     pub(crate) bytes: u64,
 }
 
-/// The name of the file that tells where a timeline came from.
+/// The name of a timeline's history file.
 pub(crate) fn history_file(timeline: TimelineId) -> String {
     format!("{:08X}.history", timeline.0)
 }
@@ -54,7 +54,7 @@ impl Ancestry {
             .map_or(TimelineId(1), |(timeline, _)| *timeline)
     }
 
-    /// The name of the file in which a segment lies.
+    /// The name of the WAL file that holds a segment.
     pub(crate) fn segment_file(&self, segment: u64, segment_bytes: u64) -> String {
         let timeline = self.of_segment(segment, segment_bytes).0;
         let per_id = (1 << 32) / segment_bytes;

@@ -30,7 +30,7 @@ const COPY: [&str; 3] = ["--checkpoint=fast", "--no-password", "--no-manifest"];
 /// How long reading a control file may take.
 const CONTROLDATA_WAIT: Duration = Duration::from_secs(30);
 
-/// How a rewind came out.
+/// The outcome of running `pg_rewind`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RewindOutcome {
     /// The data folder was rewound, and can replicate from the source.
@@ -41,7 +41,7 @@ pub enum RewindOutcome {
     Impossible(String),
 }
 
-/// Runs `initdb`, `pg_basebackup` and `pg_rewind` on one member's folder.
+/// Runs `initdb`, `pg_basebackup` and `pg_rewind` on one server's folder.
 #[derive(Debug, Clone)]
 pub struct PostgresTools {
     host: PostgresHost,
@@ -376,8 +376,8 @@ impl PostgresTools {
         durable::sync_parent(&to).map_err(failed())
     }
 
-    /// Runs a tool that connects to `upstream`. It makes the member's certificates visible to the tool, which may work in another
-    /// folder.
+    /// Runs a tool that connects to `upstream`. Makes this server's client certificate visible to the tool, which may work in
+    /// another folder.
     async fn run(
         &self,
         tool: &'static str,
@@ -390,8 +390,8 @@ impl PostgresTools {
             .await
     }
 
-    /// Runs a tool with the command prefix `before`, and writes its output to the log named `log`. In an engine root it also sees
-    /// the host folders in `also`.
+    /// Runs a tool with the command prefix `before`, and writes its output to the log named `log`. In an unpacked container image
+    /// it also sees the host folders in `also`.
     async fn run_as(
         &self,
         tool: &'static str,

@@ -32,7 +32,7 @@ pub async fn unreplicated(server: &RunningPostgres) -> Result<Option<&'static st
 fn has_unlogged(data: &Path) -> io::Result<bool> {
     for database in fs::read_dir(data.join("base"))? {
         let files = match fs::read_dir(database?.path()) {
-            // The database is being dropped.
+            // The database's folder has vanished, because the database is being dropped.
             Err(e) if e.kind() == io::ErrorKind::NotFound => continue,
             files => files?,
         };

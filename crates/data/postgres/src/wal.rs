@@ -17,12 +17,12 @@ use crate::timelines::Ancestry;
 const PAGE_BYTES: u64 = 8_192;
 const LONG_HEADER_BYTES: u64 = 40;
 const RECORD_HEADER_BYTES: usize = 24;
-/// The number of leading bytes of a record that are parsed.
+/// The number of leading bytes of a WAL record that are parsed.
 const HEAD_BYTES: usize = 64;
 /// Flags of a WAL page header: the page continues a record, and the header is the long one of a segment's first page.
 const CONTINUES: u64 = 1;
 const LONG_HEADER: u64 = 2;
-/// The resource managers, and the kinds of their records.
+/// The ids of WAL resource managers, and of their record types.
 const XLOG: u8 = 0;
 const SWITCH: u8 = 0x40;
 const BACKUP_END: u8 = 0x50;
@@ -33,7 +33,7 @@ const PREPARE: u8 = 0x10;
 const ABORT: u8 = 0x20;
 const COMMIT_PREPARED: u8 = 0x30;
 const ABORT_PREPARED: u8 = 0x40;
-/// The fields of `xl_parameter_change`.
+/// The settings in a WAL record of the type `xl_parameter_change`, in the order of its fields.
 const LIMITS: [&str; 5] = [
     "max_connections",
     "max_worker_processes",
@@ -47,7 +47,7 @@ const YEAR_2000_MS: u64 = 946_684_800_000;
 /// The WAL positions at which a base backup begins.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Backup {
-    /// Its first record.
+    /// The position of the first WAL record that the base backup needs.
     pub(crate) start: WalPosition,
     /// The LSN from which a standby's base backup is consistent. Zero for a primary's, whose WAL has an end-of-backup record.
     pub(crate) consistent_at: WalPosition,
@@ -65,7 +65,7 @@ pub(crate) struct Survey {
     pub(crate) limits: BTreeMap<String, u64>,
 }
 
-/// The WAL position that corresponds to a snapshot.
+/// The WAL position that corresponds to an MVCC snapshot.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct LastSeen {
     /// The last commit that the snapshot sees.
@@ -79,7 +79,7 @@ pub(crate) struct Wal<'a> {
     folder: &'a Path,
     ancestry: Ancestry,
     segment_bytes: u64,
-    /// The segment that was read last, with its number.
+    /// The WAL segment that was read last, with its number.
     segment: Option<(u64, Vec<u8>)>,
 }
 
@@ -99,7 +99,8 @@ impl<'a> Wal<'a> {
         }
     }
 
-    /// Reads the log from a backup's start to the first transaction that ends after `to`, or to its end. Blocks.
+    /// Scans the WAL from a base backup's start to the first transaction that ends after the time `to`, or else to the WAL's end.
+    /// Blocks.
     pub(crate) fn survey(&mut self, backup: Backup, to: Option<UnixMillis>) -> io::Result<Survey> {
         let to_us = to.map(|to| to.0.saturating_sub(YEAR_2000_MS).saturating_mul(1_000));
         let mut survey = Survey::default();
@@ -163,7 +164,7 @@ impl<'a> Wal<'a> {
         Ok(last)
     }
 
-    /// Whether no whole record starts at a position, and no later segment up to `last_segment` was begun. Blocks.
+    /// Whether the WAL ends at `end`: no complete record starts there, and no later segment up to `last_segment` was begun. Blocks.
     pub(crate) fn ends_at(&mut self, end: WalPosition, last_segment: u64) -> io::Result<bool> {
         for later in end.0.div_ceil(self.segment_bytes)..=last_segment {
             if self.page(later * self.segment_bytes)?.is_some() {
@@ -174,7 +175,7 @@ impl<'a> Wal<'a> {
         Ok(self.record(&mut at)?.is_none())
     }
 
-    /// The end of the last whole record; none if there is none at `checkpoint`. Blocks.
+    /// The end of the WAL's last complete record; none if there is no record at `checkpoint`. Blocks.
     pub(crate) fn end(&mut self, checkpoint: WalPosition) -> io::Result<Option<WalPosition>> {
         let mut at = self.record_near_end(checkpoint)?;
         let mut previous = None;
@@ -216,7 +217,7 @@ impl<'a> Wal<'a> {
         Ok(whole)
     }
 
-    /// The record at `at`, which moves to the next one. None where the log ends.
+    /// Reads the WAL record at `at`, and advances `at` to the next one. None where the WAL ends.
     fn record(&mut self, at: &mut u64) -> io::Result<Option<Record>> {
         let mut record = Record {
             at: WalPosition(0),
@@ -237,7 +238,7 @@ impl<'a> Wal<'a> {
                     LONG_HEADER_BYTES
                 };
                 if flags & CONTINUES == 0 {
-                    // A crash has cut the record short, and the server went on with another one.
+                    // A crash truncated this WAL record, and the restarted server wrote a new record in its place.
                     left = None;
                 }
             }
@@ -264,7 +265,7 @@ impl<'a> Wal<'a> {
         Ok(Some(record))
     }
 
-    /// The page that begins at a position; none where it was never written.
+    /// The WAL page that begins at a position; none if it was never written.
     fn page(&mut self, start: u64) -> io::Result<Option<&[u8]>> {
         let wanted = start / self.segment_bytes;
         if self
@@ -286,7 +287,7 @@ impl<'a> Wal<'a> {
 }
 
 impl Record {
-    /// The resource manager, and which of its records this is.
+    /// The WAL record's resource manager and record type.
     fn kind(&self) -> (u8, u8) {
         let info = self.head[16];
         let manager = self.head[17];
@@ -313,7 +314,8 @@ impl Record {
     }
 }
 
-/// A number of up to eight bytes. The server is on this machine, or on one with the same order of bytes.
+/// Reads an integer of up to eight bytes in native byte order. The WAL comes from this machine, or from one with the same byte
+/// order.
 pub(crate) fn number(bytes: &[u8], at: usize, length: usize) -> Option<u64> {
     let bytes = bytes.get(at..at + length)?;
     Some(match length {

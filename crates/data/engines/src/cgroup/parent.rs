@@ -60,7 +60,8 @@ pub(crate) fn own_group() -> Result<PathBuf, Unlimited> {
     Ok(group)
 }
 
-/// Makes this process's control group able to limit engines. Several nodes may do so at once, and again.
+/// Prepares this process's cgroup so that engines' CPU and memory can be limited. It is idempotent, and several nodes may call it
+/// concurrently.
 ///
 /// # Errors
 /// The reason why engines run without limits.
@@ -81,7 +82,7 @@ pub(super) fn enable(group: &Path) -> Result<(), Unlimited> {
     }
     for rounds_left in (0..ROUNDS_MAX).rev() {
         match fs::write(group.join("cgroup.subtree_control"), "+cpu +memory") {
-            // A process that is exiting cannot be moved, and still counts as a member.
+            // A process that is exiting cannot be moved, and still counts as being in the cgroup.
             Err(error)
                 if error.kind() == io::ErrorKind::ResourceBusy && !is_root && rounds_left > 0 =>
             {
@@ -134,7 +135,8 @@ fn vacate(group: &Path) -> Result<(), Unlimited> {
     Ok(())
 }
 
-/// Whether a process runs this program, descends from one that does, or is the init that started it. One that cannot be read is not.
+/// Whether a process is Quorate's: it runs this executable, descends from one that does, or is the container's init. False if it
+/// cannot be inspected.
 fn is_own(pid: u32) -> bool {
     let program = |pid: u32| {
         let file = fs::metadata(format!("/proc/{pid}/exe")).ok()?;

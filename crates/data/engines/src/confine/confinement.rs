@@ -26,7 +26,7 @@ const OF_PREFIX: [&str; 8] = [
     "bin", "sbin", "libexec", "scripts", "lib", "lib64", "share", "ssl",
 ];
 
-/// The confinement of one node's engines. Each has a **home**: the folder `NODE/KIND/NAME` that it works in.
+/// The sandbox settings for one node's database engines. Each engine has a **home**: the folder `NODE/KIND/NAME` that it works in.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Confinement {
     /// The active confinement mechanisms.
@@ -35,8 +35,8 @@ pub struct Confinement {
     pub node: PathBuf,
     /// Further paths that the host's engines may read.
     pub readable: Vec<PathBuf>,
-    /// Paths that stay hidden even if they lie among programs, such as the data folder and the archive. Below `/etc` only
-    /// the files' modes protect them.
+    /// Paths that engines must not see even inside an exposed system folder, such as the data folder and the archive. Below `/etc`
+    /// only the files' modes protect them.
     pub hidden: Vec<PathBuf>,
 }
 
@@ -101,7 +101,7 @@ impl Confinement {
     }
 }
 
-/// The path without links; none if it leads nowhere that this process can see.
+/// Canonicalizes a path; none if it does not exist or is inaccessible.
 fn real(path: &Path) -> Option<PathBuf> {
     fs::canonicalize(path).ok()
 }

@@ -11,7 +11,7 @@ use super::{DEVICES, Sandbox};
 
 /// The newest Landlock ABI whose permissions are used. An older kernel enforces those that it knows.
 const NEWEST: ABI = ABI::V9;
-/// Version 1 refuses every rename from one folder to another, which databases need.
+/// The oldest usable Landlock ABI. Version 1 refuses every rename from one folder to another, which databases need.
 const VERSION_MIN: u8 = 2;
 
 fn deny_all(signals_outside: bool) -> Result<RulesetCreated, RulesetError> {
@@ -38,7 +38,7 @@ pub(super) fn try_version() -> u8 {
     }
 }
 
-/// The rules of a sandbox whose mounts, if it has any, this process has entered.
+/// Builds a sandbox's Landlock ruleset. This process must already have entered the sandbox's mount namespace, if it has one.
 pub(super) fn of(sandbox: &Sandbox) -> io::Result<RulesetCreated> {
     let read = AccessFs::from_read(NEWEST);
     // Engines may not create symlinks or FIFOs: the node also opens files in their folders, and would be redirected or blocked.

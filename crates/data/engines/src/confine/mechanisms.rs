@@ -21,29 +21,29 @@ const LANDLOCK_SOCKETS: u8 = 9;
 /// The active confinement mechanisms. "No new privileges" is always set.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mechanisms {
-    /// Each resource has a user id of its own.
+    /// Each database or cache runs under an OS user id of its own.
     pub accounts: bool,
-    /// Each engine has a mount namespace, with only its folders and the programs.
+    /// Each engine has a mount namespace that shows only its own folders and the host's executables.
     pub mounts: bool,
     /// Each engine has an IPC namespace.
     pub ipc: bool,
     /// The version of Landlock in use; 0 for none.
     pub landlock: u8,
-    /// A filter refuses system calls that no engine needs.
+    /// A seccomp filter refuses system calls that no engine needs.
     pub seccomp: bool,
 }
 
 impl Mechanisms {
-    /// Has a guard subprocess try each confinement mechanism on itself. Changes nothing on the host. Blocks for some
-    /// milliseconds.
+    /// Probes which sandbox mechanisms work, by having a supervisor (guard) subprocess apply each to itself. Changes nothing on the
+    /// host. Blocks for some milliseconds.
     ///
     /// # Errors
-    /// If the guard subprocess cannot be run.
+    /// If the subprocess cannot be run.
     pub fn probe(guard: &GuardProgram) -> io::Result<Mechanisms> {
         Ok(serde_json::from_str(&said_by(&mut guard.probe())?)?)
     }
 
-    /// Tries each mechanism on this process, which is unusable afterwards.
+    /// Tries each sandbox mechanism on this process, which is unusable afterwards.
     pub(crate) fn try_all() -> Mechanisms {
         let can_add_users = Path::new("/usr/sbin/useradd").exists()
             && access("/etc/passwd", AccessFlags::W_OK).is_ok();
@@ -53,7 +53,7 @@ impl Mechanisms {
         };
         let mounts = root::enter(&Place::default().view(&[], &[]), None, Some(&sandbox)).is_ok();
         let ipc = mounts && unshare(CloneFlags::CLONE_NEWIPC).is_ok();
-        // Try the highest uid of our range: a container with its own user namespace maps only a few uids.
+        // Try the highest uid that an engine may get: a container with its own user namespace maps only a few uids.
         let last = Uid::from_raw(owners::IDS.end - 1);
         Mechanisms {
             accounts: Uid::effective().is_root()
@@ -68,7 +68,7 @@ impl Mechanisms {
         }
     }
 
-    /// The name of each mechanism, and whether it is in force.
+    /// The name of each sandbox mechanism, and whether it is in force.
     #[must_use]
     pub fn named(self) -> [(&'static str, bool); 6] {
         [

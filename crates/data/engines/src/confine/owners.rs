@@ -1,4 +1,4 @@
-//! The user ids of resources. Each follows from the name of a member's folder, so no list has to be kept.
+//! The OS user ids of databases and caches. Each is derived from the name of the server's folder, so no list has to be kept.
 
 use std::fs;
 use std::io;
@@ -8,7 +8,8 @@ use std::path::Path;
 
 use crate::folder::fnv1a;
 
-/// The uids for per-resource accounts: above the ranges that useradd and systemd assign to users and containers, and below 2³¹.
+/// The uids for giving each database or cache its own account: above the ranges that useradd and systemd assign to users and
+/// containers, and below 2³¹.
 pub(crate) const IDS: Range<u32> = 0x7000_0000..0x7F00_0000;
 /// A regular expression for every per-resource account name that [`name`] generates.
 pub const NAME_PATTERN: &str = "^quorate-7[0-9a-f]{7}$";

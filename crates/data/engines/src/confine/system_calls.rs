@@ -45,7 +45,7 @@ const REFUSED: &[i64] = &[
     libc::SYS_mknod,
 ];
 
-/// From this number on, x86-64 offers all calls once more, for x32 programs.
+/// The first system call number of the x32 ABI, which duplicates all calls on x86-64.
 const X32: u32 = 0x4000_0000;
 
 /// Builds the seccomp filters. Without Landlock they also disable `io_uring`, whose operations bypass seccomp and can create
@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     fn io_uring_is_absent_without_landlock() {
-        // A filter holds for its thread and for that thread's children.
+        // Use a new thread, because a seccomp filter applies only to the installing thread and its descendants.
         let confined = std::thread::spawn(|| {
             apply(&filters(false).unwrap()).unwrap();
             let probe = format!("syscall({}, 0, 0); exit($! + 0)", libc::SYS_io_uring_setup);

@@ -27,18 +27,18 @@ pub(super) struct GuardArgs {
     pub(super) workdir: Option<PathBuf>,
     /// The first lease deadline, as a `CLOCK_BOOTTIME` in nanoseconds.
     pub(super) lease_ns: Option<u64>,
-    /// The file system that the engine sees; none when it is the host's.
+    /// The engine's root file system and bind mounts; none if it sees the host's.
     pub(super) view: Option<MountView>,
     /// The engine's sandbox; none if it is not confined.
     pub(super) sandbox: Option<Sandbox>,
-    /// Whether to exec the command without supervision, for one that only prints something.
+    /// Whether to exec the command directly, without supervision. This is for commands that only print something.
     pub(super) unwatched: bool,
     /// The engine's program and arguments.
     pub(super) command: Vec<OsString>,
 }
 
 impl GuardArgs {
-    /// Reads the command line after the word `guard`.
+    /// Parses the arguments of the engine supervisor's command line, after the word `guard`.
     pub(super) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<GuardArgs, String> {
         let mut parsed = GuardArgs::default();
         let mut args = args.into_iter();

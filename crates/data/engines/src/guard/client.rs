@@ -47,7 +47,7 @@ impl GuardProgram {
         GuardProgram::new("/proc/self/exe", [OsString::from("guard")])
     }
 
-    /// A command that prints the confinement mechanisms that work.
+    /// Builds the command that probes this host's sandbox mechanisms, and prints those that work.
     pub(crate) fn probe(&self) -> process::Command {
         let mut command = process::Command::new(&self.program);
         command.args(&self.args).arg(PROBE);
@@ -103,7 +103,7 @@ impl Signal {
         Signal::User1,
     ];
 
-    /// The signal's name in commands to the guard process.
+    /// The signal's name in the commands that a node sends to an engine's supervisor process.
     pub(super) fn name(self) -> &'static str {
         match self {
             Signal::Hangup => "HUP",
@@ -136,15 +136,15 @@ impl Signal {
 pub struct GuardedCommand<'a> {
     /// The supervisor's program.
     pub guard: &'a GuardProgram,
-    /// The account that it runs as.
+    /// The OS account that the command runs as.
     pub account: &'a EngineAccount,
     /// The program and its arguments.
     pub command: Vec<OsString>,
-    /// Its working folder.
+    /// The command's working folder.
     pub workdir: PathBuf,
-    /// The file that the guard locks while it runs.
+    /// The file that the supervisor process keeps locked while it runs.
     pub lock: Option<PathBuf>,
-    /// The control group that it joins.
+    /// The cgroup that the command joins.
     pub cgroup: Option<PathBuf>,
     /// The lease deadline. Unless it is renewed, the supervisor then freezes the command, and kills it after a grace period.
     pub lease: Option<Deadline>,
@@ -209,14 +209,14 @@ impl GuardedCommand<'_> {
 #[derive(Debug)]
 pub struct Guarded {
     child: Child,
-    /// The pipe for commands to the guard.
+    /// The pipe that carries the node's commands to the engine's supervisor process.
     pub(crate) pipe: GuardPipe,
-    /// The PID of the engine's first process. `None` if it did not start; the guard's exit status then says why.
+    /// The PID of the engine's main process. `None` if it did not start; its supervisor's exit status then says why.
     pub(crate) engine_pid: Option<u32>,
 }
 
 impl Guarded {
-    /// Splits the handle into a waiter for the guard process's exit, and the pipe that keeps the guard alive.
+    /// Splits the handle of an engine's supervisor process into a waiter for its exit, and the command pipe that keeps it alive.
     pub(crate) fn split(self) -> (GuardWait, GuardPipe) {
         (GuardWait(self.child), self.pipe)
     }
@@ -252,7 +252,8 @@ impl GuardWait {
 pub(crate) struct GuardPipe(OwnedFd);
 
 impl GuardPipe {
-    /// Sets the lease deadline. Never blocks: false when the guard is gone or does not read.
+    /// Sends the engine's supervisor a new lease deadline. Never blocks: false if the supervisor is gone, or does not read its
+    /// pipe.
     pub(crate) fn set_lease(&self, lease: Option<Deadline>) -> bool {
         self.send(Command::Lease(lease.map(Deadline::boottime_ns)))
     }
@@ -267,7 +268,7 @@ impl GuardPipe {
         self.send(Command::Kill)
     }
 
-    /// Writes one command to the guard's pipe. The write is atomic, since a line is shorter than `PIPE_BUF`.
+    /// Writes one command to the pipe of the engine's supervisor. The write is atomic, since a line is shorter than `PIPE_BUF`.
     fn send(&self, command: Command) -> bool {
         nix::unistd::write(&self.0, command.to_line().as_bytes()).is_ok()
     }
@@ -278,19 +279,19 @@ impl GuardPipe {
 pub enum GuardExit {
     /// The command ended by itself with this status.
     Ended(u8),
-    /// The command was ended by this signal, not sent through the guard.
+    /// The supervised command was ended by this signal, which its supervisor did not send.
     Signaled(u8),
     /// The lease deadline passed.
     LeaseLapsed,
-    /// The node's command pipe to the guard process was closed.
+    /// The node closed its command pipe to the engine's supervisor process.
     NodeGone,
-    /// The command could not be started; the output says why.
+    /// The supervised command could not be started; the supervisor's output says why.
     NotStarted,
-    /// Another guard process holds the folder's lock file.
+    /// Another supervisor process holds the lock on the engine's folder.
     Locked,
     /// Killed at the node's request.
     Killed,
-    /// The guard itself was killed; processes may be left.
+    /// The engine's supervisor process was itself killed, so engine processes may remain.
     GuardLost,
 }
 

@@ -4,17 +4,17 @@
 
 use super::client::Signal;
 
-/// The longest line; a longer one is dropped.
+/// Maximum length of a command line on the supervisor's pipe. A longer line is dropped.
 const LINE_BYTES_MAX: usize = 256;
 
 /// One command from the node to an engine's supervisor process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Command {
-    /// The engine may run until this `CLOCK_BOOTTIME`, or without end.
+    /// The engine's lease deadline, as `CLOCK_BOOTTIME` nanoseconds; none for no deadline.
     Lease(Option<u64>),
-    /// Send this to the engine's first process.
+    /// Sends this signal to the engine's main process.
     Signal(Signal),
-    /// Kill everything at once.
+    /// Kills all of the engine's processes at once.
     Kill,
 }
 
@@ -41,7 +41,7 @@ impl Command {
     }
 }
 
-/// Cuts the bytes of the pipe into commands.
+/// Splits the bytes that an engine's supervisor reads from its pipe into line-based commands.
 #[derive(Debug, Default)]
 pub(super) struct CommandReader {
     pending: Vec<u8>,

@@ -30,7 +30,7 @@ pub const EXIT_LEASE_LAPSED: u8 = 201;
 pub const EXIT_NODE_GONE: u8 = 202;
 /// Exit status: the engine could not be started.
 pub const EXIT_NOT_STARTED: u8 = 203;
-/// Exit status: another guard holds the lock file.
+/// Exit status: another supervisor process holds the lock on the engine's folder.
 pub const EXIT_LOCKED: u8 = 204;
 /// Exit status: killed on the node's command.
 pub const EXIT_KILLED: u8 = 205;

@@ -1,4 +1,4 @@
-//! The guard's lifecycle: prepare, start the engine, supervise it, kill it, and report why.
+//! The lifecycle of an engine's supervisor process (guard): prepare, start the engine, supervise it, kill it, and report why.
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
@@ -26,15 +26,16 @@ use crate::clock::Deadline;
 use crate::confine::Mechanisms;
 use crate::{account, root};
 
-/// How long an engine stays frozen after its lease, before it is killed. A renewal that was only late then costs no recovery.
+/// How long an engine stays frozen after its lease expires, before it is killed. A renewal that was only late then costs no crash
+/// recovery.
 const FROZEN_MAX_NS: u64 = 5_000_000_000;
 
-/// Runs the guard: `args` are those after the word `guard` on the command line. Returns when
-/// nothing that it started is left, with the engine's own exit status (128 and the signal's number
-/// when a signal ended it), or one of the `EXIT_` constants.
+/// Runs an engine's supervisor process (guard). `args` follow the word `guard` on the command line. Returns once all descendant
+/// processes are gone. The exit code is the engine's (128 plus the signal's number, if a signal ended it), or one of the `EXIT_`
+/// constants.
 ///
-/// Must be called before the process starts a second thread: signals are blocked for this thread
-/// only, and the engine's parent-death signal follows it.
+/// Must be called before the process starts a second thread: signals are blocked for this thread only, and the engine's
+/// parent-death signal is tied to it.
 #[must_use]
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let mut args = args.into_iter().peekable();
@@ -119,7 +120,7 @@ struct Guard {
     _lock: Option<File>,
 }
 
-/// Why the guard stopped supervising.
+/// Why an engine's supervisor process stopped supervising it.
 enum Verdict {
     LeaseLapsed,
     NodeGone,
@@ -149,7 +150,7 @@ impl Guard {
         children.add(Unix::SIGCHLD);
         let signals =
             SignalFd::with_flags(&children, SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK)?;
-        // `setsid` fails only if the guard already leads its own process group, which is enough.
+        // `setsid` fails only if this process already leads its own process group, which is enough.
         let _ = setsid();
         let _ = prctl::set_name(c"quorate-guard");
         prctl::set_child_subreaper(true)?;
@@ -204,8 +205,8 @@ impl Guard {
         }
     }
 
-    /// Waits for one event. The pipe comes before the timer: a renewal that was written in time
-    /// counts, also when a busy machine lets the guard read it late.
+    /// Waits for one event of the supervisor's loop. The command pipe is checked before the lease timer, so a renewal that was
+    /// written in time counts even if it is read late.
     fn wait_once(&mut self) -> Option<Verdict> {
         let stdin = io::stdin();
         let mut events = [

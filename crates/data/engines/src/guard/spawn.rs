@@ -13,8 +13,8 @@ use nix::unistd::Pid;
 use super::args::GuardArgs;
 use crate::confine::Sandbox;
 
-/// Starts the engine: it dies with the guard, and is in the control group from its first
-/// instruction. Its output goes where the guard's errors go.
+/// Starts the engine as a child that dies with this supervisor process, and is in the cgroup from its first instruction. Its output
+/// goes to the supervisor's stderr.
 pub(super) fn spawn_engine(args: &GuardArgs, group: Option<OwnedFd>) -> io::Result<Pid> {
     let (program, rest) = args
         .command
@@ -37,19 +37,20 @@ pub(super) fn spawn_engine(args: &GuardArgs, group: Option<OwnedFd>) -> io::Resu
     let mut restriction = sandbox.map(Sandbox::restriction).transpose()?;
     let prepare = move || {
         prctl::set_pdeathsig(Signal::SIGKILL)?;
-        // If the guard died before the parent-death signal was set, that signal never comes. So check the parent.
+        // If the supervisor died before the parent-death signal was set, that signal never comes. So check that it is still the
+        // parent.
         if nix::unistd::getppid() != guard {
             return Err(io::Error::from(io::ErrorKind::BrokenPipe));
         }
         if let Some(group) = &group {
             nix::unistd::write(group, b"0")?;
         }
-        // The guard blocks signals; a blocked signal stays blocked across exec.
+        // Unblock all signals: the supervisor blocks some, and a signal mask survives exec.
         SigSet::empty().thread_set_mask()?;
         restriction.take().map_or(Ok(()), |restrict| restrict())
     };
-    // SAFETY: between fork and exec `prepare` makes system calls on values that it owns, and frees them. The guard has one
-    // thread, so the allocator finds no lock held.
+    // SAFETY: between fork and exec `prepare` makes system calls on values that it owns, and frees them. The forking process has
+    // one thread, so the allocator finds no lock held.
     unsafe {
         command.pre_exec(prepare);
     }

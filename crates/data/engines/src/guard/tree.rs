@@ -16,16 +16,16 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, getpid};
 
-/// Bounds of the backoff between rounds of killing.
+/// Bounds of the backoff between attempts to kill all remaining descendant processes.
 const ROUND_PAUSE_MIN: Duration = Duration::from_millis(1);
 const ROUND_PAUSE_MAX: Duration = Duration::from_millis(50);
 
 /// How a process ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Ended {
-    /// With this exit status.
+    /// The process exited with this status.
     Status(i32),
-    /// By this signal.
+    /// The process was killed by this signal.
     Signal(Signal),
 }
 
@@ -92,7 +92,7 @@ pub(crate) fn descendants(of: Pid) -> Vec<Pid> {
     found
 }
 
-/// Empty for a process that has ended.
+/// The PIDs of a process's children; empty if it has exited.
 fn children_of(pid: i32) -> Vec<i32> {
     let threads = fs::read_dir(format!("/proc/{pid}/task"))
         .into_iter()

@@ -6,7 +6,7 @@
 pub(super) enum Request<'a> {
     /// A simple bind, which checks a name and password.
     Bind {
-        /// The message's number, as it came.
+        /// The LDAP message id, in its original encoding.
         id: &'a [u8],
         name: &'a [u8],
         password: &'a [u8],
@@ -42,7 +42,7 @@ pub(super) fn message_bytes(bytes: &[u8]) -> Result<Option<usize>, ()> {
     }
 }
 
-/// Reads one whole message.
+/// Parses one complete LDAP message.
 ///
 /// # Errors
 /// `()` when the message is malformed.

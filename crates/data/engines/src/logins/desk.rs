@@ -1,4 +1,4 @@
-//! The login server: accepts connections, reads LDAP binds, and passes each to the authorization callback.
+//! The LDAP server that verifies IAM login tokens: accepts connections, reads binds, and passes each to the authorization callback.
 
 use std::fmt;
 use std::io;
@@ -25,10 +25,10 @@ const CLIENTS_MAX: usize = 64;
 /// Backoff after a failed accept, as when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// An engine's request to check whether `user` may log in to `member` with `token`.
+/// An engine's request to check whether `user` may log in to the database server `member` with the IAM `token`.
 #[derive(Clone, Copy)]
 pub struct LoginQuestion<'a> {
-    /// The database member's name, as written in the engine's configuration.
+    /// The name of the database server that asks, as written in its configuration.
     pub member: &'a str,
     /// The user's name, as the client gave it.
     pub user: &'a str,
@@ -161,7 +161,7 @@ fn authorized(authorize: &Authorizer, name: &[u8], password: &[u8]) -> Result<()
 mod tests {
     use super::*;
 
-    /// A bind as a client sends it, all lengths in one byte.
+    /// Encodes a short LDAP bind request as a client sends it, with one-byte BER lengths.
     fn bind(name: &str, password: &str) -> Vec<u8> {
         let part = |tag: u8, content: &[u8]| {
             let length = u8::try_from(content.len()).unwrap();

@@ -19,7 +19,7 @@ mod peer;
 
 pub use desk::{Authorizer, LoginDesk, LoginQuestion};
 
-/// How a server handles token logins.
+/// How a database server handles logins with IAM authentication tokens.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum TokenLogins {
     /// Token logins are disabled: every user has a password.
@@ -27,25 +27,25 @@ pub enum TokenLogins {
     Off,
     /// Token logins are enabled, but the engine cannot verify tokens, so it refuses those users.
     Refused,
-    /// The server verifies tokens at this node's login server.
+    /// The database server verifies IAM tokens by querying this node's LDAP login server.
     Asked {
-        /// The login server's address.
+        /// The address of the node's LDAP server that verifies IAM tokens.
         desk: DeskAddress,
         /// Users who keep passwords though they are members of the IAM role `rds_iam`: see `keep_password_users`.
         password_users: BTreeSet<String>,
     },
 }
 
-/// How one member reaches its node's login server.
+/// How one database server reaches its node's LDAP server, which verifies IAM tokens.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeskAddress {
     /// The port, on loopback.
     pub port: u16,
-    /// The member's name at the login server: letters, digits and hyphens.
+    /// The name by which the database server identifies itself in token checks: letters, digits and hyphens.
     pub member: String,
 }
 
 /// The prefix of the user in the LDAP bind name (DN) that an engine sends.
 pub const BEFORE_USER: &str = "uid=";
-/// The separator between the user and the database member in the LDAP bind name (DN).
+/// The separator between the user and the database server's name in the LDAP bind name (DN).
 pub const BEFORE_MEMBER: &str = ",ou=";

@@ -8,7 +8,8 @@ use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::unistd::{Whence, lseek};
 
-/// Minimum size of the tail that a log keeps. The maximum is twice this, plus the writes between two checks.
+/// Minimum bytes that trimming keeps at the end of an engine's log file. The maximum is twice this, plus the writes between two
+/// checks.
 const KEPT_BYTES: u64 = 64 << 20;
 /// The unit of `st_blocks`.
 const BLOCK_BYTES: u64 = 512;

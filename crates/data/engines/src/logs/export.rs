@@ -7,12 +7,12 @@ use crate::EngineError;
 
 const LINES_MAX: usize = 10_000;
 
-/// The next part of a log.
+/// The next chunk of an engine's log, read for export.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Excerpt {
-    /// Whole lines, unless one exceeds a mebibyte.
+    /// The log text, in whole lines unless one exceeds a mebibyte.
     pub text: String,
-    /// The log's identity, and the position after the text.
+    /// The cursor for the next read: the log file's identity, and the offset after the text.
     pub end: (u64, u64),
     /// Bytes before `text` that were trimmed before they were read. For a log that is not a file, the count is of entries.
     pub dropped: u64,
@@ -74,7 +74,7 @@ impl OpenLog {
         };
         let mut portion = self.read(part, at, Some(LINES_MAX))?;
         if portion.end == size && !portion.text.ends_with('\n') {
-            // The engine is in the middle of a line.
+            // The engine is still writing the last line, so return only complete lines.
             let whole = portion.text.matches('\n').count();
             if whole == 0 {
                 return Ok(Excerpt {

@@ -1,4 +1,4 @@
-//! A member's folder of logs, opened without following symlinks.
+//! A database server's folder of log files, opened without following symlinks.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -14,7 +14,7 @@ use super::log::OpenLog;
 use crate::account::EngineAccount;
 use crate::error::EngineError;
 
-/// The name of the log folder inside a member's folder.
+/// The name of the log folder inside a database server's folder.
 const FOLDER: &str = "log";
 /// The index file with the offset at which each hour of PostgreSQL's log begins.
 const HOURS: &str = "hours";
@@ -31,7 +31,7 @@ pub enum EngineLog {
     Mariadb,
     /// MariaDB's slow queries.
     SlowQuery,
-    /// All statements that MariaDB got.
+    /// MariaDB's general query log, which has every statement received.
     General,
     /// MariaDB's audit log.
     Audit,
@@ -60,14 +60,14 @@ impl EngineLog {
         }
     }
 
-    /// The log's path inside a member's folder.
+    /// The log's path inside a database server's folder.
     #[must_use]
     pub fn below(self, member: &Path) -> PathBuf {
         member.join(FOLDER).join(self.file_name())
     }
 }
 
-/// The logs of one member.
+/// The folder of one database server's log files.
 #[derive(Debug, Clone)]
 pub struct LogFolder {
     members: PathBuf,
@@ -75,7 +75,7 @@ pub struct LogFolder {
 }
 
 impl LogFolder {
-    /// The logs of a member whose folder lies in `members`; none where `member` is no plain name. Touches nothing.
+    /// The log folder of the database server `member` below `members`, without I/O. None if `member` is not a plain file name.
     #[must_use]
     pub fn new(members: &Path, member: &str) -> Option<LogFolder> {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '-';
@@ -101,8 +101,8 @@ impl LogFolder {
         opened().map_err(self.failed("read", log.file_name()))
     }
 
-    /// Notes when an hour of PostgreSQL's log has ended, and trims oversized logs. To be called every few seconds, with the time
-    /// of the wall clock.
+    /// Records the offset at which each hour of PostgreSQL's log ends, and trims oversized logs. Call it every few seconds, with
+    /// the wall clock's time.
     ///
     /// # Errors
     /// [`EngineError::Io`]: the remaining log files were not processed.
@@ -150,8 +150,8 @@ impl LogFolder {
         Ok(Hours::parse(&String::from_utf8_lossy(&text)))
     }
 
-    /// Opens a log file safely. The members' files belong to the engine account, so no symlink or FIFO there may redirect or
-    /// block the node. The members' folder itself may be a link to another disk.
+    /// Opens a log file safely. The engine account owns the server's files, so no symlink or FIFO there may redirect or block the
+    /// node. The parent of all servers' folders may itself be a link to another disk.
     fn open_file(&self, name: &str, access: OFlag) -> io::Result<Option<File>> {
         let through = OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
         let folder = through | OFlag::O_DIRECTORY;

@@ -8,7 +8,7 @@ use super::bound::{cut, first};
 use super::log::{LogStretch, written_ms};
 
 const HOUR_MS: u64 = 3_600_000;
-/// How many hours are kept: seven days, the most that RDS keeps.
+/// How many hours of a server log are kept: seven days, the most that RDS keeps.
 const KEPT_HOURS: u64 = 7 * 24;
 
 /// The offset in a server log at which one hour's text begins.
@@ -47,7 +47,7 @@ impl Hours {
         self.0.iter().map(line).collect()
     }
 
-    /// Advances the index of hours to this time, and frees the text of expired hours.
+    /// Updates the index of the log's hourly offsets for this time, and frees the text of expired hours.
     pub(super) fn turned(&self, log: &File, now_ms: u64) -> io::Result<Hours> {
         let found = log.metadata()?;
         let mut hours = self.clone();
@@ -60,7 +60,7 @@ impl Hours {
 
     fn turn(&mut self, now: u64, size: u64, written_ms: u64) {
         if self.0.last().is_some_and(|last| last.from > size) {
-            // The log was truncated or recreated, so the index of hours is stale.
+            // The log was truncated or recreated, so its index of hourly offsets is stale.
             self.0.clear();
         }
         let next = |from, before_ms| Hour {

@@ -9,16 +9,16 @@ use super::hours::Hours;
 use super::portion::{self, Portion};
 use crate::error::EngineError;
 
-/// A part of a log that the API lists as a file of its own.
+/// A byte range of an engine's log that the RDS API lists as a separate log file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogStretch {
-    /// The beginning of its hour, in milliseconds since the Unix epoch; none where the log is not split by hour.
+    /// The start of the hour that this part of the log covers, in Unix milliseconds; none if the log is not split by hour.
     pub hour_ms: Option<u64>,
     /// The offset in the log at which this part begins.
     pub from: u64,
     /// The offset in the log at which this part ends.
     pub to: u64,
-    /// When it was last added to, in milliseconds since the Unix epoch.
+    /// When this part of the log was last written, in Unix milliseconds.
     pub written_ms: u64,
 }
 
@@ -71,7 +71,7 @@ impl OpenLog {
         self.found.ino()
     }
 
-    /// Reads at most `lines_max` lines from `at`. A position outside of the part means its beginning.
+    /// Reads at most `lines_max` lines of one part of the log, from offset `at`. An offset outside the part means its beginning.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -87,7 +87,7 @@ impl OpenLog {
         portion.map_err(EngineError::io("read a log"))
     }
 
-    /// The last lines of a part, `lines_max` at most.
+    /// Reads at most `lines_max` lines from the end of one part of the log.
     ///
     /// # Errors
     /// [`EngineError::Io`].

@@ -1,12 +1,12 @@
-//! Text of a log, in whole lines as far as they fit.
+//! Reads an engine's log in size-limited pages, split at line breaks where possible.
 
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 
-/// The most that is read at a time: a mebibyte, as RDS has it.
+/// Maximum bytes of a log returned by one read: a mebibyte, as in RDS.
 const PORTION_BYTES_MAX: u64 = 1 << 20;
-/// Bytes of the longest character.
+/// Maximum bytes of one UTF-8 character.
 const CHAR_BYTES_MAX: usize = 4;
 
 /// One page of text read from a server log.
@@ -16,7 +16,7 @@ pub struct Portion {
     pub text: String,
     /// Where the text ends in the log.
     pub end: u64,
-    /// Whether more follows.
+    /// Whether the log has more text after this page.
     pub more: bool,
 }
 

@@ -37,7 +37,7 @@ impl MemberPaths {
         Ok(fresh)
     }
 
-    /// Removes the replacement copy of the data, complete or not.
+    /// Removes the replacement copy of a database's data folder, complete or not.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -51,8 +51,8 @@ impl MemberPaths {
         durable::remove_tree(&fresh).map_err(failed())
     }
 
-    /// Replaces the current data and marker with the fresh copy's, if that copy is marked complete. False if there is none. No
-    /// server may run on either.
+    /// Replaces a database's data folder and `member.json` with those of its replacement copy. False if no such copy is marked
+    /// complete. No server may run on either.
     ///
     /// # Errors
     /// [`EngineError::Io`], [`EngineError::Unexpected`]: the call can be retried.
@@ -64,7 +64,7 @@ impl MemberPaths {
         let failed = || EngineError::io(format!("replace {}", self.data().display()));
         let data = self.data();
         let condemned = self.condemned();
-        // If the fresh data is missing, an interrupted earlier attempt has already moved it into place.
+        // If the replacement copy's data folder is missing, an interrupted earlier attempt has already moved it into place.
         if fresh.data_state() == DataState::Whole {
             durable::remove_tree(&condemned).map_err(failed())?;
             match fs::rename(&data, &condemned) {
@@ -147,7 +147,7 @@ impl MemberPaths {
     }
 }
 
-/// Space that must stay free besides the two copies.
+/// Disk space that must stay free besides a database's current copy and its replacement.
 const RESERVE_BYTES: u64 = 128 << 20;
 
 #[cfg(test)]
@@ -177,7 +177,7 @@ mod tests {
         fs::read_to_string(paths.data().join("PG_VERSION")).unwrap()
     }
 
-    /// A member with an old copy, and a fresh one beside it.
+    /// Creates a database server's folder with old data, and a replacement copy beside it.
     fn member(root: &Path) -> (EngineAccount, MemberPaths, MemberPaths) {
         let account = EngineAccount::resolve(None).unwrap();
         let paths = MemberPaths::new(root, &account).unwrap();
@@ -213,7 +213,7 @@ mod tests {
         for cut in [away, moved] {
             let root = tempfile::tempdir().unwrap();
             let (account, paths, fresh) = member(root.path());
-            // The old copy was left by a rewind that failed.
+            // Simulate old data that a failed `pg_rewind` left behind.
             fs::write(paths.rewinding(), "").unwrap();
             marker(2).write(&fresh, &account).unwrap();
             cut(&paths, &fresh);

@@ -19,28 +19,28 @@ use crate::folder::fnv1a;
 const FORMAT: &str = "quorate-member";
 const VERSION: u32 = 1;
 
-/// The role in which a member last ran.
+/// The replication role in which a database server last ran.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MemberRole {
-    /// The member accepted writes.
+    /// The server accepted writes.
     Primary,
-    /// The member replicated as a failover target.
+    /// The server replicated as a failover target.
     Standby,
-    /// The member replicated to serve reads.
+    /// The server replicated to serve reads.
     Replica,
 }
 
-/// The content of the marker file that identifies a member's folder.
+/// The content of `member.json`, which identifies a database server's folder.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberMarker {
-    /// The id of the resource that the data belongs to.
+    /// The id of the DB instance or cluster that the data belongs to.
     pub resource: String,
     /// Distinguishes this resource from a deleted one with the same name.
     pub incarnation: String,
-    /// The epoch that the member last ran in.
+    /// The failover epoch in which the server last ran.
     pub epoch: Epoch,
-    /// The member's last role.
+    /// The server's last replication role.
     pub role: MemberRole,
 }
 
@@ -108,7 +108,7 @@ impl MemberMarker {
 mod tests {
     use super::*;
 
-    /// A marker file in format 1, as existing disks have it.
+    /// The test fixture of a `member.json` in format 1, as existing disks have it.
     const VERSION_1: &str = include_str!("../../tests/fixtures/member-v1.json");
 
     fn marker() -> MemberMarker {

@@ -1,4 +1,5 @@
-//! The folder of one member, for any SQL engine: its layout, its identity file (marker), and the staging copies beside its data.
+//! The folder of one database server (member), for any SQL engine: its layout, its identity file, and the staging copies beside its
+//! data.
 
 mod fresh;
 mod marker;

@@ -30,10 +30,10 @@ use crate::strays;
 /// The longest name that PostgreSQL puts in its socket's folder.
 const SOCKET_NAME: &str = ".s.PGSQL.65535";
 
-/// The state of a member's data folder.
+/// The state of a database server's data folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DataState {
-    /// Nothing: make one with `initdb` or a base backup.
+    /// There is no data folder. Create one with `initdb` or a base backup.
     Missing,
     /// A data folder that a server can start on.
     Whole,
@@ -41,18 +41,17 @@ pub enum DataState {
     HalfRewound,
 }
 
-/// Where one member keeps its files.
+/// The paths of one database server's files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberPaths {
     folder: EngineFolder,
 }
 
 impl MemberPaths {
-    /// The layout below `root`. Touches nothing.
+    /// Computes a database server's paths below `root`, without I/O.
     ///
     /// # Errors
-    /// [`EngineError::Io`] when the current folder is unknown and `root` is relative, or when the
-    /// socket's path would be too long.
+    /// [`EngineError::Io`] when the current folder is unknown and `root` is relative, or when the socket's path would be too long.
     pub fn new(root: &Path, account: &EngineAccount) -> Result<MemberPaths, EngineError> {
         let folder = EngineFolder::new(root, account, SOCKET_NAME)?;
         Ok(MemberPaths { folder })
@@ -63,7 +62,7 @@ impl MemberPaths {
         &self.folder
     }
 
-    /// The member's folder.
+    /// The database server's top folder.
     #[must_use]
     pub fn root(&self) -> &Path {
         self.folder.root()
@@ -110,7 +109,7 @@ impl MemberPaths {
         self.root().join("data.copying")
     }
 
-    /// The file that is there while a rewind is under way.
+    /// The marker file that exists while `pg_rewind` is running.
     #[must_use]
     pub fn rewinding(&self) -> PathBuf {
         self.root().join("data.rewinding")
@@ -126,12 +125,13 @@ impl MemberPaths {
         self.root().join("image")
     }
 
-    /// The folder of the copy that is brought to another major version.
+    /// The folder in which a major version upgrade builds its copy of the data.
     pub(super) fn upgrade(&self) -> PathBuf {
         self.root().join("upgrade")
     }
 
-    /// The folder to which replaced data moves before removal. Under its own name, half-removed data would seem complete.
+    /// The folder to which a replaced data folder is renamed before removal. Under its original name, half-removed data would seem
+    /// complete.
     pub(super) fn condemned(&self) -> PathBuf {
         self.root().join("data.removing")
     }
@@ -166,7 +166,7 @@ impl MemberPaths {
         self.folder.sql_server_tls()
     }
 
-    /// This member's TLS client certificate files, for base backups and replication.
+    /// This server's TLS client certificate files, for base backups and replication.
     #[must_use]
     pub fn client_tls(&self) -> TlsFiles {
         self.folder.tls("client")
@@ -178,11 +178,10 @@ impl MemberPaths {
         self.folder.short_name()
     }
 
-    /// Makes the folders, owned by `account`, and checks that it can reach them.
+    /// Creates the database server's folders, owned by `account`, and checks that the account can reach them.
     ///
     /// # Errors
-    /// [`EngineError::Unreachable`] names the folder above that shuts the account out;
-    /// [`EngineError::Io`].
+    /// [`EngineError::Unreachable`] names the ancestor folder that the account cannot enter; [`EngineError::Io`].
     pub fn prepare(&self, account: &EngineAccount) -> Result<(), EngineError> {
         self.folder.prepare(account)
     }
@@ -190,7 +189,7 @@ impl MemberPaths {
     /// Prepares for a server's start: kills leftover processes, and removes stale PID and signal files.
     pub async fn clear(&self, account: &EngineAccount) -> Result<(), EngineError> {
         self.folder.prepare_socket(account)?;
-        // The process ids in these files may belong to anybody by now.
+        // Remove stale PID and signal files. A recorded PID may have been reused by an unrelated process.
         let stale = ["postmaster.pid", "promote"].map(|name| self.data().join(name));
         strays::clear(&self.folder, &self.data(), &stale).await
     }
@@ -207,7 +206,7 @@ impl MemberPaths {
         self.server_tls().write(account, pem)
     }
 
-    /// Writes the certificates that this member shows to its upstream.
+    /// Writes the TLS client certificate that this server presents to its replication source.
     ///
     /// # Errors
     /// [`EngineError::Io`].
@@ -253,7 +252,7 @@ impl MemberPaths {
         Ok(())
     }
 
-    /// Removes the whole folder of the member. No server may run on it.
+    /// Removes the database server's whole folder. No server may run on it.
     ///
     /// # Errors
     /// [`EngineError::Io`].

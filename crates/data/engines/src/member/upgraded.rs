@@ -29,7 +29,7 @@ impl MemberPaths {
         Ok(place)
     }
 
-    /// Whether an upgraded copy exists, complete or not.
+    /// Whether a major version upgrade has left a copy of the data, complete or not.
     #[must_use]
     pub fn has_upgrade(&self) -> bool {
         self.upgrade().exists()

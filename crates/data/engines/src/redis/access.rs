@@ -21,7 +21,8 @@ const RESTRICTED: &str = "-acl|deluser -acl|load -acl|save -acl|setuser -bgrewri
     -cluster|flushslots -cluster|forget -cluster|meet -cluster|replicate -cluster|reset -cluster|saveconfig \
     -cluster|set-config-epoch -cluster|setslot";
 
-/// Further restricted commands of later versions, which move slots by themselves. A server refuses names that it does not know.
+/// Further commands that clients may not run in later versions, because they migrate hash slots. They are listed by version, since
+/// a server refuses names that it does not know.
 const RESTRICTED_SINCE: [(RedisFlavour, [u32; 2], &str); 2] = [
     (
         RedisFlavour::Redis,
@@ -47,18 +48,18 @@ pub struct ClientUser {
     pub name: String,
     /// The user's permissions, in Redis's ACL language, without passwords.
     pub access: String,
-    /// SHA-256 digests of its passwords, in hexadecimal digits.
+    /// SHA-256 digests of the user's passwords, in hexadecimal.
     pub password_digests: Vec<String>,
-    /// Whether it logs in without a password.
+    /// Whether the user logs in without a password.
     pub no_password: bool,
 }
 
-/// The accounts that may log in. `default` is off unless it is among the users.
+/// The ACL users of a Redis server. The user `default` is disabled unless it is listed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Accounts {
-    /// The password of the internal accounts: agents, replicas and Sentinels.
+    /// The password of Quorate's internal Redis accounts: those of the node, of replicas and of Sentinels.
     pub inner_password: String,
-    /// The clients' users.
+    /// The ACL users that applications log in as.
     pub users: Vec<ClientUser>,
     /// Commands that no user may run, besides those that the service keeps for itself.
     pub blocked: Vec<String>,

@@ -48,7 +48,7 @@ impl std::fmt::Debug for RedisClient {
 }
 
 impl RedisClient {
-    /// A client of the server at `socket`, under `account`. Connects later.
+    /// Creates a client for the Redis server at `socket`, which logs in as `account`. It connects lazily.
     ///
     /// # Errors
     /// [`EngineError::Redis`] when the address is invalid.
@@ -176,7 +176,7 @@ impl RedisClient {
         }
     }
 
-    /// Sends one command whose answer may take longer than others'.
+    /// Sends one Redis command, with a custom timeout.
     ///
     /// # Errors
     /// As [`RedisClient::ask`].
@@ -247,7 +247,7 @@ impl RedisClient {
         Ok(ServerInfo::parse(&text))
     }
 
-    /// Whether the server is a primary. Unlike INFO, this command waits until a durable cache's earlier writes are confirmed
+    /// Whether the server is a primary. With `Durability=sync` this command, unlike INFO, waits until earlier writes are confirmed
     /// durable.
     ///
     /// # Errors
@@ -377,11 +377,11 @@ fn late() -> RedisError {
 /// Why a server is not ready.
 #[derive(Debug)]
 pub(crate) enum Unready {
-    /// It loads its data.
+    /// The server is still loading its data.
     Loading,
     /// The server rejects the account or its password.
     Refused(RedisError),
-    /// It does not answer.
+    /// The server does not respond.
     Silent(RedisError),
 }
 

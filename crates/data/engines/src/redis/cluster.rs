@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 
 use crate::error::EngineError;
 
-/// Slots of a cluster.
+/// The number of hash slots in a Redis cluster.
 pub const SLOTS: u16 = 16_384;
 
 /// A Redis cluster node id: forty hexadecimal digits. The server generates it, and keeps it as long as its folder.
@@ -15,7 +15,7 @@ pub const SLOTS: u16 = 16_384;
 pub struct ClusterNodeId(String);
 
 impl ClusterNodeId {
-    /// The id of this text, if it is one.
+    /// Parses a Redis cluster node id; none if the text is invalid.
     #[must_use]
     pub fn parse(text: &str) -> Option<ClusterNodeId> {
         let digits = text
@@ -24,21 +24,21 @@ impl ClusterNodeId {
         (text.len() == 40 && digits).then(|| ClusterNodeId(text.to_owned()))
     }
 
-    /// Its text.
+    /// The node id as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-/// One node, as one server of the cluster sees it.
+/// One node of a Redis cluster, as a line of `CLUSTER NODES` describes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterNode {
     /// The node's id in the cluster.
     pub id: ClusterNodeId,
-    /// Where clients reach it; none when that is not known any more.
+    /// The address at which clients reach the node; none if it is no longer known.
     pub address: Option<SocketAddr>,
-    /// Whether it is the server that was asked.
+    /// Whether this node is the server that answered `CLUSTER NODES`.
     pub myself: bool,
     /// Whether the node is a primary, with or without slots.
     pub leads: bool,
@@ -54,7 +54,7 @@ pub struct ClusterNode {
     pub config_epoch: u64,
     /// Whether the cluster bus link to the node is up.
     pub linked: bool,
-    /// Its slots: first and last of each range, both included.
+    /// The node's hash slots, as inclusive ranges.
     pub slots: Vec<(u16, u16)>,
     /// Slots migrating to another node. Reported only for the queried server itself.
     pub migrating: Vec<(u16, ClusterNodeId)>,
@@ -136,7 +136,7 @@ impl ClusterNode {
         (first <= last).then(|| self.slots.push((first, last)))
     }
 
-    /// Whether it has this slot.
+    /// Whether the node owns this hash slot.
     #[must_use]
     pub fn has_slot(&self, slot: u16) -> bool {
         let mut ranges = self.slots.iter();
@@ -144,7 +144,8 @@ impl ClusterNode {
     }
 }
 
-/// `ip:port@bus`, with more after a comma; the ip is empty where it is not known.
+/// Parses a node's address in `CLUSTER NODES`: `ip:port@bus`, optionally followed by a comma and more. The IP is empty if it is
+/// unknown.
 fn parse_address(word: &str) -> Option<Option<SocketAddr>> {
     let (address, bus) = word.split_once('@')?;
     let bus = bus.split_once(',').map_or(bus, |(bus, _)| bus);

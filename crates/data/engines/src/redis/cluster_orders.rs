@@ -25,7 +25,7 @@ pub enum Promotion {
     TakeOver,
 }
 
-/// The state to set for a slot on one server.
+/// The state that `CLUSTER SETSLOT` gives a hash slot on one server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SlotOrder<'a> {
     /// The slot is being imported from this node.
@@ -61,7 +61,7 @@ impl RedisClient {
         ClusterNode::parse_all(&self.ask::<String>(&["CLUSTER", "NODES"]).await?)
     }
 
-    /// The highest epoch that this server has heard of.
+    /// The highest Redis cluster epoch that this server has seen.
     ///
     /// # Errors
     /// [`EngineError::Redis`]; [`EngineError::Unexpected`] when the answer has none.
@@ -127,7 +127,7 @@ impl RedisClient {
         self.ask(&command).await
     }
 
-    /// Whether it has any key.
+    /// Whether the server holds any key.
     ///
     /// # Errors
     /// [`EngineError::Redis`].
@@ -166,7 +166,7 @@ impl RedisClient {
         Ok(())
     }
 
-    /// Some keys of each slot, at most so many.
+    /// Lists up to `count` keys of each hash slot.
     ///
     /// # Errors
     /// [`EngineError::Redis`].

@@ -12,7 +12,7 @@ use crate::folder::TlsFiles;
 /// RDB save points, as pairs of seconds and changed keys. They bound the data that a server without replicas loses in a crash.
 const SAVE_POINTS: &[&str] = &["3600", "1", "300", "100", "60", "10000"];
 
-/// The name of CONFIG when it is hidden from clients. They may not run it under this name either.
+/// The name to which Redis's `CONFIG` command is renamed, to hide it from clients. They may not run it under this name either.
 pub(crate) const HIDDEN_CONFIG: &str = "QUORATE-CONFIG";
 
 /// Whether a server talks TLS, to clients and for replication.
@@ -30,14 +30,14 @@ const CLUSTER_NODE_TIMEOUT_MS: u32 = 1_500;
 /// A server's settings for cluster mode. Its primary is recorded in `nodes.conf`, not in the configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClusterMode {
-    /// Where the servers of the cluster talk to each other.
+    /// The port of the Redis cluster bus.
     pub bus_port: u16,
 }
 
 /// A Redis server's configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RedisConfig {
-    /// Where it listens.
+    /// The address on which the server listens.
     pub listen: SocketAddr,
     /// Transit encryption.
     pub tls: RedisTls,
@@ -49,18 +49,18 @@ pub struct RedisConfig {
     pub hides_config: bool,
     /// The password of the internal accounts. It goes into the configuration file (mode 0600), nowhere else.
     pub inner_password: String,
-    /// Settings with their values (words), of parameter groups and of the node type; a name may come more than once.
+    /// Redis settings from the parameter group and the node type, as name and value. A name may repeat.
     pub parameters: Vec<(String, String)>,
     /// Optional features: a proxy in front, an append-only file, a module.
     pub extras: RedisExtras,
 }
 
-/// How a server differs from a plain cache.
+/// A Redis server's optional features: a proxy in front, an append-only file, a module.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RedisExtras {
     /// Whether our proxy (the front) listens on the server's port. The server itself then has only its Unix socket.
     pub is_fronted: bool,
-    /// When it syncs its append-only file, if it is to keep one.
+    /// When the server fsyncs its append-only file; none if it keeps no such file.
     pub log_sync: Option<LogSync>,
     /// A module to load.
     pub module: Option<PathBuf>,
@@ -69,17 +69,17 @@ pub struct RedisExtras {
 /// When a server syncs its append-only file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogSync {
-    /// Before any reply, and before a replica confirms anything.
+    /// Fsync before any reply to a client, and before a replica acknowledges anything.
     Always,
-    /// Once a second.
+    /// Fsync the append-only file once a second.
     EverySecond,
 }
 
 impl RedisConfig {
-    /// The file's text.
+    /// Renders the Redis server's configuration file.
     ///
     /// # Errors
-    /// [`EngineError::Parameter`] when a name or value cannot stand in the file.
+    /// [`EngineError::Parameter`] when a name or value cannot be written to the file.
     pub fn render(&self, paths: &RedisPaths) -> Result<String, EngineError> {
         let mut file = String::new();
         let mut line = |name: &str, words: &[&str]| -> Result<(), EngineError> {
@@ -176,7 +176,7 @@ impl RedisConfig {
         line("cluster-config-file", &["nodes.conf"])?;
         let timeout_ms = CLUSTER_NODE_TIMEOUT_MS.to_string();
         line("cluster-node-timeout", &[&timeout_ms])?;
-        // Replicas must not migrate by themselves: the catalog assigns each member to a shard, even to a shard without slots.
+        // Replicas must not migrate by themselves: Quorate assigns each server to a shard, even to a shard without slots.
         line("cluster-allow-replica-migration", &["no"])?;
         let ip = self.listen.ip().to_string();
         let port = self.listen.port().to_string();
@@ -184,8 +184,8 @@ impl RedisConfig {
         line("cluster-port", &[&bus_port])?;
         line("cluster-announce-ip", &[&ip])?;
         line("cluster-announce-bus-port", &[&bus_port])?;
-        // Announce this port even with TLS: from 7.2 on it is reported to non-TLS clients, which include the agent on its Unix
-        // socket.
+        // Announce this port even with TLS: from 7.2 on it is reported to non-TLS clients, which include Quorate's own client on
+        // the Unix socket.
         line("cluster-announce-port", &[&port])?;
         match self.tls {
             RedisTls::Off => Ok(()),
@@ -213,7 +213,7 @@ pub(crate) fn tls_lines(
     line("tls-cert-file", &[&files.cert.to_string_lossy()])?;
     line("tls-key-file", &[&files.key.to_string_lossy()])?;
     line("tls-ca-cert-file", &[&files.ca.to_string_lossy()])?;
-    // Clients show passwords, not certificates.
+    // Clients authenticate with passwords, not with certificates.
     line("tls-auth-clients", &["no"])?;
     line("tls-replication", &["yes"])
 }
@@ -230,7 +230,7 @@ fn check_name(name: &str) -> Result<(), EngineError> {
     })
 }
 
-/// One word of a configuration line, in quotes.
+/// Quotes one argument for a line of Redis's configuration file.
 pub(crate) fn quoted(name: &str, word: &str) -> Result<String, EngineError> {
     if word.chars().any(char::is_control) {
         return Err(EngineError::Parameter {

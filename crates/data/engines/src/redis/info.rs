@@ -10,7 +10,7 @@ pub struct ServerInfo {
     pub run_id: String,
     /// Whether the server is still loading its data.
     pub loading: bool,
-    /// Of a replica: its primary and the link to it.
+    /// The server's primary and the state of its replication link; none unless it is a replica.
     pub replica: Option<ReplicaInfo>,
     /// Bytes of the replication stream written, or applied.
     pub offset: u64,
@@ -18,7 +18,7 @@ pub struct ServerInfo {
     pub memory_bytes: u64,
     /// Replicas that are connected.
     pub replicas: u32,
-    /// A background save is under way.
+    /// Whether a background save is in progress.
     pub saving: bool,
     /// Whether the last background save worked.
     pub save_ok: bool,
@@ -33,9 +33,9 @@ pub struct ServerInfo {
 /// A replica as its primary sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Follower {
-    /// The address that it announces.
+    /// The address that the replica announces.
     pub address: SocketAddr,
-    /// Whole seconds since it last confirmed an offset, which it does every second.
+    /// Whole seconds since the replica last acknowledged an offset, which it normally does every second.
     pub silent_s: u64,
 }
 
@@ -56,7 +56,7 @@ impl Follower {
 pub struct ReplicaInfo {
     /// The replica's primary.
     pub primary: Option<SocketAddr>,
-    /// Whether the link is up.
+    /// Whether the replication link to the primary is up.
     pub linked: bool,
     /// Whether a full resync is in progress.
     pub copying: bool,
@@ -66,7 +66,7 @@ pub struct ReplicaInfo {
 }
 
 impl ServerInfo {
-    /// Reads INFO's answer. Fields that are not there count as nothing.
+    /// Parses the output of Redis's `INFO`. Missing fields get default values.
     #[must_use]
     pub fn parse(text: &str) -> ServerInfo {
         let fields: BTreeMap<&str, &str> = text

@@ -31,9 +31,9 @@ pub use server::{RedisHost, RedisServer, RunningRedis};
 pub(crate) use config::{HIDDEN_CONFIG, quoted, tls_lines};
 pub(crate) use server::wait_ready;
 
-/// The account of agents: may do everything.
+/// The Redis account with which a Quorate node administers its servers. It has all permissions.
 pub const AGENT_ACCOUNT: &str = "quorate";
-/// The account of replicas at their primary.
+/// The Redis account with which replicas log in to their primary.
 pub const REPLICA_ACCOUNT: &str = "replica";
 /// The account of Sentinels.
 pub const SENTINEL_ACCOUNT: &str = "sentinel";

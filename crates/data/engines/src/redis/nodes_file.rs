@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 
 use crate::redis::ClusterNode;
 
-/// A server that comes up as a primary.
+/// The state of a Redis cluster server whose `nodes.conf` makes it start as a primary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClusterLead {
     /// The server's config epoch.
@@ -53,7 +53,7 @@ pub(crate) fn with_successor(file: &str, primary: SocketAddr, epoch: u64) -> Opt
     Some(lines.map(|line| line + "\n").collect())
 }
 
-/// The slots in a node's line, excluding migrating and importing ones.
+/// The hash slots in a node's line of `nodes.conf`, excluding migrating and importing ones.
 fn words_of_slots(line: &str) -> Vec<&str> {
     let words = line.split(' ').skip(8);
     words.filter(|word| !word.starts_with('[')).collect()

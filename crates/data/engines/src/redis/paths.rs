@@ -29,11 +29,10 @@ pub struct RedisPaths {
 }
 
 impl RedisPaths {
-    /// The layout below `root`. Touches nothing.
+    /// Computes a Redis server's paths below `root`, without I/O.
     ///
     /// # Errors
-    /// [`EngineError::Io`] when the current folder is unknown and `root` is relative, or when the socket's path would be
-    /// too long.
+    /// [`EngineError::Io`] when the current folder is unknown and `root` is relative, or when the socket's path would be too long.
     pub fn new(root: &Path, account: &EngineAccount) -> Result<RedisPaths, EngineError> {
         let folder = EngineFolder::new(root, account, SOCKET_NAME)?;
         Ok(RedisPaths { folder })
@@ -43,7 +42,7 @@ impl RedisPaths {
         &self.folder
     }
 
-    /// The member's folder.
+    /// The Redis server's top folder.
     #[must_use]
     pub fn root(&self) -> &Path {
         self.folder.root()
@@ -116,7 +115,7 @@ impl RedisPaths {
         self.root().join("server.conf")
     }
 
-    /// The server's accounts.
+    /// The path of the server's ACL file.
     #[must_use]
     pub fn acl(&self) -> PathBuf {
         self.root().join("users.acl")
@@ -146,7 +145,7 @@ impl RedisPaths {
         self.folder.tls("client")
     }
 
-    /// Makes the folders, owned by `account`, and checks that it can reach them.
+    /// Creates the Redis server's folders, owned by `account`, and checks that the account can reach them.
     ///
     /// # Errors
     /// [`EngineError::Unreachable`], [`EngineError::Io`].

@@ -56,7 +56,7 @@ pub const JSON_COMMANDS: &[&str] = &[
 #[derive(Clone, Copy)]
 pub(super) struct Vocabulary<'a> {
     pub(super) install: &'a RedisInstall,
-    /// Whether the server was started with a JSON module. One that was installed since does not count.
+    /// Whether the server was started with a JSON module. A module installed after its start does not count.
     pub(super) has_json: bool,
 }
 
@@ -65,7 +65,7 @@ impl Vocabulary<'_> {
         numbers(&self.install.version).as_slice() >= version.as_slice()
     }
 
-    /// Whether the server does not have a category or a command, which may be followed by `|` and its first argument.
+    /// Whether the Redis server lacks an ACL category or a command. A command may be followed by `|` and a subcommand.
     fn lacks(self, name: &str) -> bool {
         if name == "@json" || name.starts_with("json.") {
             return !self.has_json;
@@ -116,7 +116,7 @@ pub(super) fn rules_for(server: Vocabulary<'_>, access: &str, restricted: &str) 
 struct Scope {
     rules: Vec<String>,
     has_all_keys: bool,
-    /// None until a rule names channels: `acl-pubsub-default` then decides.
+    /// Whether the ACL rules allow all Pub/Sub channels. None until a rule names channels: `acl-pubsub-default` then decides.
     has_all_channels: Option<bool>,
 }
 

@@ -1,4 +1,4 @@
-//! Starts a server on a member's folder, and holds it while it runs.
+//! Starts a Redis server on its folder, and owns the process while it runs.
 
 use std::time::{Duration, Instant};
 
@@ -19,18 +19,18 @@ use crate::process::{EngineProcess, Launch, millis};
 const POLL_PAUSE_MIN: Duration = Duration::from_millis(5);
 const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
 
-/// The program, account and supervisor program that all Redis members of a node share.
+/// The Redis executable, OS account and supervisor program that all Redis servers of a node share.
 #[derive(Debug, Clone)]
 pub struct RedisHost {
     /// The engine's executable.
     pub install: RedisInstall,
     /// The OS account that the server runs as.
     pub account: EngineAccount,
-    /// The guard that supervises the server.
+    /// The supervisor program under which the server runs.
     pub guard: GuardProgram,
 }
 
-/// One member's server, running or not.
+/// One Redis or Valkey server, running or not.
 #[derive(Debug, Clone)]
 pub struct RedisServer {
     host: RedisHost,
@@ -51,7 +51,7 @@ pub struct RunningRedis {
 }
 
 impl RedisServer {
-    /// A server on `paths`. Touches nothing.
+    /// Describes a Redis server on `paths`, without I/O.
     #[must_use]
     pub fn new(host: RedisHost, paths: RedisPaths, limits: Limits) -> RedisServer {
         RedisServer {
@@ -61,12 +61,11 @@ impl RedisServer {
         }
     }
 
-    /// Starts the server with this configuration and these accounts. Returns while it may still load.
-    /// Processes of an earlier run are cleared away.
+    /// Starts the server with this configuration and these accounts, after clearing away an earlier server's processes. It may
+    /// still be loading its data on return.
     ///
     /// # Errors
-    /// [`EngineError::AlreadyServed`], [`EngineError::Parameter`], [`EngineError::ExitedEarly`],
-    /// [`EngineError::Io`].
+    /// [`EngineError::AlreadyServed`], [`EngineError::Parameter`], [`EngineError::ExitedEarly`], [`EngineError::Io`].
     pub async fn launch(
         &self,
         config: &RedisConfig,
@@ -152,7 +151,7 @@ impl RunningRedis {
         self.set_configs(&[name, value]).await
     }
 
-    /// Changes several settings at once, or none of them. Takes names and values in turn.
+    /// Changes several settings atomically. `settings` alternates names and values.
     pub(super) async fn set_configs(&self, settings: &[&str]) -> Result<(), EngineError> {
         let command = if self.hides_config {
             HIDDEN_CONFIG

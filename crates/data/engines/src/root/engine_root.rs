@@ -1,4 +1,4 @@
-//! An engine root (an unpacked root file system), as a node accesses it from outside.
+//! A database engine's unpacked root file system (engine root), as a node accesses it from outside.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -30,7 +30,7 @@ pub struct EngineRoot {
 }
 
 impl EngineRoot {
-    /// The root in `folder`, an absolute path; its programs run as `account`. Does no I/O.
+    /// Describes the unpacked root file system in `folder`, an absolute path. Its executables run as `account`. Does no I/O.
     #[must_use]
     pub fn new(folder: PathBuf, account: EngineAccount, guard: GuardProgram) -> EngineRoot {
         EngineRoot {
@@ -40,13 +40,14 @@ impl EngineRoot {
         }
     }
 
-    /// Its folder.
+    /// The folder of the unpacked root file system.
     #[must_use]
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// Whether a path inside the engine root is a file. Symlinks resolve within the root, and never escape it.
+    /// Whether a path inside the engine's unpacked root file system is a file. Symlinks resolve within that root, and never escape
+    /// it.
     pub(crate) fn is_file(&self, inside: &Path) -> bool {
         let poll = || {
             let Some(file) = self.find(inside, OFlags::PATH)? else {
@@ -57,7 +58,7 @@ impl EngineRoot {
         self.told(inside, poll())
     }
 
-    /// The sorted names in a folder of the engine root; empty if the folder is missing.
+    /// The sorted names in a folder of the engine's unpacked root file system; empty if the folder is missing.
     pub fn names(&self, inside: &Path) -> Vec<OsString> {
         let poll = || {
             let Some(folder) = self.find(inside, OFlags::RDONLY | OFlags::DIRECTORY)? else {
@@ -85,14 +86,14 @@ impl EngineRoot {
         })
     }
 
-    /// Reads a file inside the engine root.
+    /// Reads a file inside the engine's unpacked root file system.
     pub(crate) fn read(&self, inside: &Path) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::new();
         File::from(self.open(inside, OFlags::RDONLY)?).read_to_end(&mut bytes)?;
         Ok(bytes)
     }
 
-    /// Opens a path inside the engine root. None if it does not exist.
+    /// Opens a path inside the engine's unpacked root file system. None if it does not exist.
     fn find(&self, inside: &Path, flags: OFlags) -> io::Result<Option<OwnedFd>> {
         match self.open(inside, flags) {
             Ok(found) => Ok(Some(found)),
@@ -117,7 +118,7 @@ impl EngineRoot {
         }
     }
 
-    /// The file system view of a program that runs in this root, with these host folders visible.
+    /// Describes the mounts of a process that runs in this unpacked root file system, with these host folders bind-mounted.
     pub(crate) fn view(&self, shown: Vec<PathBuf>) -> MountView {
         MountView {
             root: self.folder.clone(),
@@ -128,7 +129,7 @@ impl EngineRoot {
         }
     }
 
-    /// Canonicalizes a path within the engine root.
+    /// Canonicalizes a path within the engine's unpacked root file system.
     pub(crate) fn resolve(&self, inside: &Path) -> io::Result<PathBuf> {
         let found = self.open(inside, OFlags::PATH)?;
         let found = fs::read_link(format!("/proc/self/fd/{}", found.as_raw_fd()))?;
@@ -137,7 +138,7 @@ impl EngineRoot {
         Ok(Path::new("/").join(inside))
     }
 
-    /// A command that runs one of its programs to capture its output.
+    /// Builds a command that runs an executable inside this unpacked root file system, to capture its output.
     pub(crate) fn command(&self, program: &Path, args: &[&str], shown: Vec<PathBuf>) -> Command {
         let args = args.iter().map(OsString::from);
         let command = [program.into()].into_iter().chain(args).collect();
@@ -145,10 +146,11 @@ impl EngineRoot {
             .run_inside(&self.account, self.view(shown), command)
     }
 
-    /// Checks that a server's program inside can be run on this host.
+    /// Checks that a server executable in this unpacked root file system can run on this host.
     ///
     /// # Errors
-    /// [`EngineError::Root`] says what is missing: another processor, a library, a permission; [`EngineError::Io`].
+    /// [`EngineError::Root`] names the cause: another CPU architecture, a missing library, or a missing permission;
+    /// [`EngineError::Io`].
     pub fn check_program(&self, program: &Path) -> Result<(), EngineError> {
         self.check_processor(program)?;
         match said_by(&mut self.command(program, &["--version"], Vec::new())) {
@@ -182,8 +184,8 @@ impl EngineRoot {
         )))
     }
 
-    /// Rejects an engine root with musl. That C library accepts any locale but sorts by byte, so the data's indexes would be
-    /// wrong on any other installation.
+    /// Rejects an unpacked root file system with musl. That C library accepts any locale but sorts by byte, so the data's indexes
+    /// would be wrong on any other installation.
     ///
     /// # Errors
     /// [`EngineError::Root`].
@@ -197,7 +199,7 @@ impl EngineRoot {
         Err(self.refuse(why.to_owned()))
     }
 
-    /// The error for an unusable engine root.
+    /// Builds the error for an unpacked root file system whose engine is unusable.
     pub fn refuse(&self, why: String) -> EngineError {
         EngineError::Root {
             root: self.folder.clone(),

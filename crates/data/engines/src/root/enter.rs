@@ -18,37 +18,39 @@ use crate::confine::Sandbox;
 
 /// Host paths that are visible in every engine's root file system.
 const ALWAYS: [&str; 2] = ["/proc", "/sys"];
-/// Further host paths that a program sees if it runs without a sandbox.
+/// Further host paths that an engine sees in its root file system if it runs without a sandbox.
 const SCRATCH: [&str; 2] = ["/dev", "/tmp"];
-/// The mount tree of a host-installed engine is built over this folder: every host has it, and no engine needs it.
+/// The folder over which the sandbox's root file system is assembled for a host-installed engine. Every host has it, and no engine
+/// needs it.
 const BASE_ON_HOST: &str = "/dev/pts";
 /// The files that name resolution needs.
 const NAMES: [&str; 2] = ["/etc/hosts", "/etc/resolv.conf"];
-/// The folder of the mount tree that holds generated files.
+/// The folder for generated files in an engine's private root file system.
 const MADE: &str = ".quorate";
-/// Mount options of the tmpfs, which holds only folders, links and short files.
+/// Mount options of the tmpfs in which an engine's root file system is assembled. It holds only folders, links and short files.
 const TREE: &str = "mode=755,size=4m";
 
 /// The root of the host's own file system.
 pub(super) const HOST: &str = "/";
 
-/// The file system that a program sees.
+/// The root file system and bind mounts with which an engine process runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MountView {
-    /// The folder that becomes the program's root file system; `/` for the host's own.
+    /// The folder that becomes the process's root file system; `/` for the host's own.
     pub(crate) root: PathBuf,
     /// Host folders that are bind-mounted at their original paths. Missing ones are skipped.
     pub(crate) shown: Vec<PathBuf>,
-    /// The host's programs that must be runnable in this view.
+    /// The host's executables that must be runnable in the process's mount namespace.
     pub(crate) programs: Vec<PathBuf>,
-    /// Whether the program must be able to signal a server that runs under another supervisor process.
+    /// Whether the sandboxed process must be able to signal a database server that runs under another supervisor process.
     pub signals_server: bool,
-    /// A second engine root that the program also sees, as `pg_upgrade` needs.
+    /// A second engine's root file system that the process also sees, as `pg_upgrade` needs.
     pub(crate) beside: Option<Beside>,
 }
 
 impl MountView {
-    /// Adds another installation's programs to this view. Their root is mounted at `at`, unless both share one root.
+    /// Makes another installation's executables visible in this mount namespace. Their root file system is mounted at `at`, unless
+    /// both share one.
     pub fn with(mut self, other: MountView, at: &Path) -> MountView {
         self.programs.extend(other.programs);
         self.beside = (self.root != other.root).then(|| Beside {
@@ -63,18 +65,17 @@ impl MountView {
     }
 }
 
-/// A second root file system mounted at a folder, so that programs from two engine images can work together.
+/// A second root file system mounted at a folder, so that executables from two engines' container images can work together.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Beside {
     /// The folder of the second root file system; `/` for the host's.
     pub(crate) root: PathBuf,
-    /// The mount point: an empty host folder that is visible to the program.
+    /// The mount point: an empty host folder that is visible to the process.
     pub(crate) at: PathBuf,
 }
 
-/// Switches this process to the view's root file system. `account` is the engine's user, if it differs from this process's. Only
-/// a process with one thread can do so, and there is no way back. With a sandbox, it sees no other paths of the host than the
-/// sandbox has.
+/// Switches this process irreversibly to the root file system that `view` describes. The process must have only one thread.
+/// `account` is the engine's user, if it differs from this process's. With a sandbox, only the sandbox's host paths stay visible.
 ///
 /// # Errors
 /// An OS error, with the operation that failed. The process must then exit.
@@ -88,7 +89,7 @@ pub(crate) fn enter(
         return Ok(());
     }
     leave_host(geteuid().is_root())?;
-    // The host's unmounts propagate into this tree, and ours do not propagate out.
+    // Make the mounts slaves: the host's unmounts propagate into this mount namespace, and ours do not propagate out.
     let flags = MsFlags::MS_REC | MsFlags::MS_SLAVE;
     mount(None::<&str>, "/", None::<&str>, flags, None::<&str>)?;
     if let Some(beside) = view.beside.as_ref().filter(|_| sees_host) {
@@ -100,8 +101,8 @@ pub(crate) fn enter(
         .open(&view.root)
         .map_err(during("open", &view.root))?;
     let image = PathBuf::from(format!("/proc/self/fd/{}", opened.as_raw_fd()));
-    // Build the mount tree over the engine root's own folder. It is known to exist, and the container image stays reachable through
-    // the open descriptor.
+    // Assemble the new root file system over the unpacked container image's own folder. It is known to exist, and the image stays
+    // reachable through the open descriptor.
     let base = if view.is_of_host() {
         Path::new(BASE_ON_HOST)
     } else {

@@ -13,7 +13,7 @@ use crate::confine::DEVICES;
 /// The mount point of the host's `/etc` in the sandbox. It has the same depth as `/etc`, so relative symlinks still resolve.
 const SETTINGS: &str = ".etc";
 
-/// Maps an absolute host path into the mount tree at `base`.
+/// Maps an absolute host path to its place in the root file system being assembled at `base`.
 pub(super) fn within(base: &Path, path: &Path) -> PathBuf {
     base.join(path.strip_prefix("/").unwrap_or(path))
 }
@@ -49,7 +49,7 @@ pub(super) fn scratch(made: &Path) -> io::Result<[BindMount; 2]> {
     }))
 }
 
-/// Bind-mounts host paths into a tree, read-only. None of them lies in another.
+/// Bind-mounts host paths read-only into the root file system being assembled at `base`. No path may contain another.
 pub(super) fn show(base: &Path, paths: &[PathBuf]) -> io::Result<()> {
     for path in paths.iter().filter(|path| path.exists()) {
         let is_on_top = path.parent() == Some(Path::new("/"));

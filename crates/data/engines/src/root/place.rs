@@ -1,4 +1,4 @@
-//! Where an installation's programs lie.
+//! Where an engine's executables are installed: on the host, or in an unpacked container image.
 
 use std::ffi::OsString;
 use std::fs;
@@ -10,7 +10,7 @@ use std::process::Command;
 use super::enter::HOST;
 use super::{EngineRoot, MountView};
 
-/// The names in a folder of the host, in their order.
+/// The sorted names in a folder of the host.
 fn names_in(folder: &Path) -> Vec<OsString> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let mut names: Vec<OsString> = entries.map(|entry| entry.file_name()).collect();
@@ -23,12 +23,12 @@ fn names_in(folder: &Path) -> Vec<OsString> {
 pub struct Place(Option<EngineRoot>);
 
 impl Place {
-    /// The location of programs inside the given engine root.
+    /// The location of an installation inside this unpacked root file system.
     pub fn within(root: &EngineRoot) -> Place {
         Place(Some(root.clone()))
     }
 
-    /// The engine root; none for an installation on the host.
+    /// The unpacked root file system that contains the installation; none if it is on the host.
     pub fn root(&self) -> Option<&EngineRoot> {
         self.0.as_ref()
     }
@@ -59,7 +59,7 @@ impl Place {
         Some((file.ino(), file.ctime(), file.ctime_nsec()))
     }
 
-    /// Where a path leads to, without links.
+    /// Canonicalizes a path, resolving symlinks.
     pub fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
         match &self.0 {
             Some(root) => root.resolve(path),
@@ -95,7 +95,7 @@ impl Place {
         }
     }
 
-    /// The file system view in which these programs run, with these host folders visible.
+    /// Describes the mounts with which these executables run, with these host folders visible.
     pub fn view(&self, programs: &[&Path], shown: &[&Path]) -> MountView {
         let owned = |paths: &[&Path]| paths.iter().map(|path| path.to_path_buf()).collect();
         match &self.0 {
@@ -110,7 +110,7 @@ impl Place {
         }
     }
 
-    /// This installation's subfolder of the node's modules folder. Installations do not share tested modules, because two of the
+    /// This installation's subfolder of the node's plugin folder. Installations do not share tested plugins, because two of the
     /// same version may have different C libraries.
     pub fn modules(&self, of_node: &Path) -> PathBuf {
         match &self.0 {

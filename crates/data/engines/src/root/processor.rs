@@ -1,4 +1,4 @@
-//! For which processor a program was built.
+//! Detects an executable's CPU architecture.
 
 use std::fmt;
 
@@ -7,10 +7,10 @@ use std::fmt;
 pub(super) struct Processor(Option<u16>);
 
 impl Processor {
-    /// The number of header bytes to read.
+    /// The number of ELF header bytes needed to find the CPU architecture.
     pub(super) const BYTES: usize = 20;
 
-    /// Reads the first bytes of a program.
+    /// Parses the CPU architecture from an executable's first bytes.
     pub(super) fn of(start: &[u8; Processor::BYTES]) -> Processor {
         let number = [start[18], start[19]];
         let number = match start[5] {

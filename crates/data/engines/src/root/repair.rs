@@ -1,4 +1,4 @@
-//! Repairs an engine root from a fresh copy of the same container image, while servers may run in it.
+//! Repairs an engine's unpacked root file system from a fresh copy of the same container image, while servers may run in it.
 
 use std::fs::{self, File, Metadata};
 use std::io::{self, BufRead, BufReader};

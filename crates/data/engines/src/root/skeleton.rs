@@ -12,10 +12,10 @@ use std::path::{Path, PathBuf};
 use nix::mount::{MsFlags, mount};
 use nix::sys::statvfs::{FsFlags, statvfs};
 
-/// A host path to bind-mount into the tree.
+/// A host path to bind-mount into an engine's root file system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct BindMount {
-    /// The mount point, relative to the top of the tree.
+    /// The mount point, relative to the top of the engine's root file system.
     pub(super) at: PathBuf,
     /// The path on the host.
     pub(super) source: PathBuf,
@@ -24,7 +24,7 @@ pub(super) struct BindMount {
 }
 
 impl BindMount {
-    /// A folder of the host under its own path.
+    /// A bind mount of a host folder at the same path inside the engine's root file system.
     pub(super) fn folder(path: &Path) -> BindMount {
         BindMount {
             at: path.strip_prefix("/").unwrap_or(path).to_path_buf(),
@@ -40,9 +40,9 @@ impl BindMount {
     }
 }
 
-/// A mount tree under construction.
+/// An engine's root file system while it is being assembled from mounts.
 pub(super) struct Skeleton<'a> {
-    /// The empty tmpfs folder in which the tree is built.
+    /// The empty tmpfs folder in which the root file system is assembled.
     pub(super) base: &'a Path,
     /// The container image's folder.
     pub(super) image: &'a Path,
@@ -68,7 +68,8 @@ impl Skeleton<'_> {
         Ok(())
     }
 
-    /// Mounts the entries of one image folder into the tree. Recreates in memory the subfolders that lack a needed mount point.
+    /// Mounts the entries of one folder of the container image into the new root file system. Recreates in tmpfs the subfolders
+    /// that lack a needed mount point.
     fn lay(&self, folder: &Path, shown: &[&BindMount]) -> io::Result<()> {
         let listed = fs::read_dir(self.image.join(folder)).map_err(during("read", folder))?;
         for entry in listed {
@@ -103,7 +104,7 @@ impl Skeleton<'_> {
             })
     }
 
-    /// Adds one file or folder of the container image to the mount tree. Devices and sockets are left out.
+    /// Adds one file or folder of the container image to the new root file system. Devices and sockets are left out.
     fn graft(&self, at: &Path, kind: FileType) -> io::Result<()> {
         let from = self.image.join(at);
         let to = self.base.join(at);
@@ -119,7 +120,8 @@ impl Skeleton<'_> {
     }
 }
 
-/// Makes an empty folder or file, with the folders above it. Everybody may pass, whatever this process' umask.
+/// Creates an empty folder or file as a mount point, with its ancestors. Everybody may traverse them, whatever this process's
+/// umask.
 pub(super) fn make_place(place: &Path, is_folder: bool) -> io::Result<()> {
     let above = place.parent().unwrap_or(place);
     if !above.is_dir() {
@@ -166,7 +168,7 @@ pub(super) fn make_read_only(place: &Path) -> io::Result<()> {
         .map_err(|e| during("protect", place)(e.into()))
 }
 
-/// Says what failed, and where.
+/// Returns a function that adds the failed operation and its path to an I/O error.
 pub(super) fn during(doing: &str, place: &Path) -> impl FnOnce(io::Error) -> io::Error {
     let doing = format!(
         "{doing} /{}",

@@ -21,7 +21,7 @@ use crate::account::make_open_dir;
 use crate::durable;
 use crate::error::EngineError;
 
-/// The format version of the entries for added engines.
+/// The format version of the JSON files that register engine versions added to this host.
 const FORMAT: u32 = 1;
 
 /// An engine version that was added to this host, with its own root file system.
@@ -29,7 +29,7 @@ const FORMAT: u32 = 1;
 pub struct AddedEngine {
     /// `postgres`, `mariadb`, `redis`, `valkey` or `memcached`.
     pub engine: String,
-    /// As in `17.5`.
+    /// The engine's version, as in `17.5`.
     pub version: String,
     /// The folder of the engine's root file system.
     pub root: PathBuf,
@@ -45,14 +45,14 @@ struct Entry {
     added: AddedEngine,
 }
 
-/// The folder of added engines.
+/// The folder that registers the engine versions added to this host.
 #[derive(Debug, Clone)]
 pub struct EngineStore {
     folder: PathBuf,
 }
 
 impl EngineStore {
-    /// The engines that are listed in `folder`. Touches nothing.
+    /// Describes the registry of added engine versions in `folder`, without I/O.
     #[must_use]
     pub fn new(folder: PathBuf) -> EngineStore {
         EngineStore { folder }
@@ -103,7 +103,7 @@ impl EngineStore {
         let path = self.entry(&engine.engine, &engine.version);
         let failed = || EngineError::io(format!("write {}", path.display()));
         self.make().map_err(failed())?;
-        // Sync both: a user's root folder may have just been created, and so may this folder's ancestors.
+        // Sync the engine's root file system and the registry's folder: both may have just been created, as may their ancestors.
         for folder in [&engine.root, &self.folder] {
             durable::sync_below(folder)
                 .map_err(EngineError::io(format!("sync {}", folder.display())))?;
@@ -183,7 +183,7 @@ pub struct GrowingRoot {
 }
 
 impl GrowingRoot {
-    /// A scratch folder for the build.
+    /// A scratch folder in which to build the engine's root file system.
     #[must_use]
     pub fn folder(&self) -> &Path {
         &self.folder
@@ -232,7 +232,7 @@ mod tests {
         let root = growing.folder().join("root");
         fs::create_dir(&root).unwrap();
         let unpacked = growing.keep(&root, "1").unwrap();
-        // Leftovers of a killed build.
+        // Simulate the leftovers of an interrupted unpacking of a root file system.
         fs::create_dir_all(store.folder.join("growing/root")).unwrap();
         assert_eq!(
             fs::read_dir(store.grow().unwrap().folder())

@@ -16,13 +16,14 @@ const CLIENT_PERMISSIONS: &str = "allchannels -@all +auth +client|getname +clien
 /// A Sentinel's startup settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SentinelConfig {
-    /// The source of the Sentinel's id. It survives the loss of the folder, so that other Sentinels still recognize this one.
+    /// The text from which the Sentinel's id is derived. It survives the loss of the Sentinel's folder, so that other Sentinels
+    /// still recognize this one.
     pub identity: String,
-    /// Where it listens.
+    /// The address on which the Sentinel listens.
     pub listen: SocketAddr,
-    /// Whether it talks TLS, to clients, servers and other Sentinels.
+    /// Whether the Sentinel uses TLS with clients, servers and other Sentinels.
     pub tls: RedisTls,
-    /// The password of agents, and of Sentinels among themselves: the same in all of a region.
+    /// The password with which Quorate's nodes and other Sentinels log in. All Sentinels of a region share it.
     pub inner_password: String,
     /// The password of clients.
     pub client_password: String,
@@ -31,10 +32,10 @@ pub struct SentinelConfig {
 }
 
 impl SentinelConfig {
-    /// The file's text.
+    /// Renders the Sentinel's configuration file.
     ///
     /// # Errors
-    /// [`EngineError::Parameter`] when something cannot stand in the file.
+    /// [`EngineError::Parameter`] when a value cannot be written to the file.
     pub fn render(&self, paths: &RedisPaths) -> Result<String, EngineError> {
         let mut file = String::new();
         let mut line = |name: &str, words: &[&str]| -> Result<(), EngineError> {

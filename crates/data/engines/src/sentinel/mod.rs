@@ -16,13 +16,13 @@ pub use watch::{WatchedMaster, WatchedReplica, Watching};
 
 /// The account of clients that ask where primaries and replicas are.
 pub const CLIENT_ACCOUNT: &str = "client";
-/// The normal down-after timeout, used while an unresponsive primary may only be busy. It is Sentinel's default.
+/// Sentinel's `down-after-milliseconds` while an unresponsive primary may only be busy. It is Sentinel's default.
 pub const BUSY_MAX_MS: u32 = 30_000;
-/// The down-after timeout once the primary's node is silent too. Sentinel applies it to the replicas too, which a shorter one
-/// would disqualify.
+/// Sentinel's `down-after-milliseconds` once the primary's host is unresponsive too. Sentinel also applies it to the replicas,
+/// which a shorter value would disqualify.
 pub const DOWN_AFTER_MS: u32 = 1_000;
-/// The down-after timeout once the primary's port is closed. It is a fallback: our controller normally names a successor much
-/// sooner.
+/// Sentinel's `down-after-milliseconds` once the primary's port is closed. It is a fallback: Quorate's control plane normally picks
+/// a successor much sooner.
 pub const DEAD_AFTER_MS: u32 = 3_000;
 /// Sentinel's bound on the steps of a failover. Sentinels that all voted for themselves try again after twice this long.
 pub const FAILOVER_TIMEOUT_MS: u32 = 2_000;

@@ -61,7 +61,7 @@ pub struct RunningSentinel {
 }
 
 impl SentinelServer {
-    /// A Sentinel on `paths`. Touches nothing.
+    /// Describes a Sentinel on `paths`, without I/O.
     #[must_use]
     pub fn new(host: RedisHost, paths: RedisPaths) -> SentinelServer {
         SentinelServer { host, paths }

@@ -16,13 +16,13 @@ const SILENT_AFTER_MS: u64 = 200;
 /// The settings with which a Sentinel monitors a primary.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Watching {
-    /// The name under which clients ask for it: letters, digits, `.`, `-` and `_`.
+    /// The name by which clients ask the Sentinel for the primary: letters, digits, `.`, `-` and `_`.
     pub name: String,
-    /// Its primary.
+    /// The address of the primary to monitor.
     pub primary: SocketAddr,
     /// How many Sentinels must agree that the primary is gone.
     pub quorum: u16,
-    /// The password of the account `sentinel` at its servers.
+    /// The password with which the Sentinel logs in to the monitored servers, as the account `sentinel`.
     pub password: String,
     /// Whether the monitored servers have renamed CONFIG.
     pub hides_config: bool,
@@ -33,7 +33,7 @@ pub struct Watching {
 pub struct WatchedMaster {
     /// The name under which the Sentinel monitors the primary.
     pub name: String,
-    /// Where it is.
+    /// The primary's address.
     pub address: SocketAddr,
     /// How many Sentinels must agree that the primary is down before this Sentinel starts a failover.
     pub quorum: u16,
@@ -41,15 +41,15 @@ pub struct WatchedMaster {
     pub config_epoch: u64,
     /// Whether the Sentinels are in the middle of a failover.
     pub failing_over: bool,
-    /// Whether this Sentinel considers it down.
+    /// Whether this Sentinel considers the primary down.
     pub down: bool,
-    /// How long it has been considered down.
+    /// How long this Sentinel has considered the primary down.
     pub down_ms: u64,
     /// Whether the primary has left a ping unanswered, or takes no connection.
     pub is_silent: bool,
-    /// After how much silence this Sentinel considers it down.
+    /// How long the primary may be unresponsive before this Sentinel considers it down.
     pub down_after_ms: u32,
-    /// Sentinels that this one knows besides itself.
+    /// The number of other Sentinels that this Sentinel knows.
     pub other_sentinels: u16,
     /// The number of promotable replicas that the Sentinel knows.
     pub replicas: u16,
@@ -78,15 +78,15 @@ impl WatchedMaster {
 /// A replica's state, as a Sentinel reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WatchedReplica {
-    /// Where it is.
+    /// The replica's address.
     pub address: SocketAddr,
-    /// Whether this Sentinel considers it down.
+    /// Whether this Sentinel considers the replica down.
     pub down: bool,
-    /// Whether its link to the primary is up.
+    /// Whether the replica's link to the primary is up.
     pub linked: bool,
-    /// Whether the Sentinel may promote it, as its priority says.
+    /// Whether the replica's priority allows the Sentinel to promote it.
     pub promotable: bool,
-    /// The replication offset in its last INFO, by which the Sentinel ranks it.
+    /// The replication offset in the replica's last INFO, by which the Sentinel ranks it for promotion.
     pub offset: u64,
 }
 
@@ -122,7 +122,7 @@ impl RedisClient {
         set
     }
 
-    /// Changes how many Sentinels must agree for this one to replace a primary. Its vote for others stays.
+    /// Changes how many Sentinels must agree before this one starts a failover. It still votes for other Sentinels' failovers.
     ///
     /// # Errors
     /// [`EngineError::Redis`].

@@ -12,7 +12,7 @@ use crate::guard::GuardProgram;
 use crate::member::MemberPaths;
 use crate::process::millis;
 
-/// How long a server may take to start, and a follower to catch up.
+/// How long a smoke test waits for a server to start, or for a replica to catch up.
 pub const STEP_WAIT: Duration = Duration::from_secs(120);
 const POLL_EVERY: Duration = Duration::from_millis(50);
 
@@ -27,7 +27,7 @@ pub struct TrialBench {
     pub guard: GuardProgram,
     /// A server's certificate for 127.0.0.1.
     pub server_tls: TlsPem,
-    /// The certificate of the replication account, of the same authority.
+    /// The replication account's client certificate, from the same CA as the server's.
     pub follower_tls: TlsPem,
     /// The subject of the replication certificate, in OpenSSL's one-line form.
     pub follower_subject: String,
@@ -74,7 +74,7 @@ impl TrialBench {
 
     fn clear(&self) -> Result<(), EngineError> {
         for member in self.members() {
-            // This also removes the member's socket folder, which is outside the scratch folder.
+            // `remove_all` also removes the server's socket folder, which is outside the scratch folder.
             MemberPaths::new(&member, &self.account)?.remove_all()?;
         }
         durable::remove_tree(&self.folder)
@@ -82,12 +82,12 @@ impl TrialBench {
     }
 }
 
-/// An address of loopback on which nothing listens.
+/// Finds an unused loopback address and port.
 pub fn free_address() -> Result<SocketAddr, EngineError> {
     quorate_base::reserve_loopback_port().map_err(EngineError::io("find a free port"))
 }
 
-/// A password for a server that is thrown away.
+/// Generates a random password for a temporary server.
 pub fn secret() -> String {
     hex::encode(rand::random::<[u8; 16]>())
 }

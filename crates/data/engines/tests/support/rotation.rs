@@ -1,4 +1,4 @@
-//! Helpers that checksum a database over several runs, for the tests of `quorate-postgres` and `quorate-mysql`.
+//! Helpers that checksum a database in several passes, for the tests of `quorate-postgres` and `quorate-mysql`.
 
 use std::time::{Duration, Instant};
 

@@ -62,7 +62,7 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
             return Ok(());
         }
         if let Some(ended) = ended {
-            // The client library panics at some events that are cut short.
+            // Treat a panic as a damaged binlog: the MySQL client library panics at some truncated events.
             let Err(halt) = ended.await.unwrap_or_else(|e| Err(Halt::damaged(e)));
             if let Some(tell) = halted(&halt, last.turn) {
                 briefly(server.run(DOING, &tell)).await?;
@@ -105,7 +105,7 @@ pub async fn keep_external_source(server: &RunningMysql, owner: &str) -> Result<
 async fn make_account(server: &RunningMysql, is_green: bool) -> Result<OptsBuilder, EngineError> {
     let password = hex::encode(rand::random::<[u8; 16]>());
     let replays = match server.flavour() {
-        // The green side of a deployment is read-only, so its applier needs the privilege to bypass that.
+        // The green side of a blue/green deployment is read-only, so its applier needs the privilege to bypass that.
         Flavour::Mariadb if is_green => "BINLOG REPLAY, READ_ONLY ADMIN",
         Flavour::Mysql if is_green => "REPLICATION_APPLIER, CONNECTION_ADMIN",
         Flavour::Mariadb => "BINLOG REPLAY",
@@ -199,8 +199,8 @@ impl Applier {
         }
     }
 
-    /// Reads the replication configuration once the session of an earlier attempt has ended: its last commit may still be under
-    /// way.
+    /// Reads the external replication settings, after waiting for the previous applier session to end: its last commit may still be
+    /// in progress.
     async fn take_order(&self, session: &mut Conn) -> Result<Order, Halt> {
         let alone: Option<Option<bool>> = session
             .query_first("SELECT GET_LOCK('rds_external_source', 60)")

@@ -1,4 +1,5 @@
-//! Commits several transactions of a source at once. With a sync for each, one session never catches up with many clients.
+//! Commits several replicated transactions at once. With an fsync for each, one applier session never catches up with a source that
+//! has many clients.
 
 use futures_util::FutureExt;
 

@@ -2,7 +2,7 @@
 
 use mysql_async::Error;
 
-/// Transient errors: a shutdown, locks, full storage, a statement or connection that was killed.
+/// MySQL's error codes for transient errors: a shutdown, lock conflicts, full storage, and a killed statement or connection.
 const PASSING: [u16; 6] = [1053, 1205, 1213, 1290, 1317, 1927];
 /// The source lacks the requested binlog position.
 const NOT_IN_THE_LOG: u16 = 1236;

@@ -28,7 +28,7 @@ pub(crate) const TABLES: [&str; 3] = [
     "INSERT IGNORE INTO mysql.rds_external_progress (id) VALUES (1)",
 ];
 
-/// How much of an error or a statement is kept.
+/// Maximum characters of an error message or statement that are stored in the external replication status.
 const NOTE_CHARS_MAX: usize = 1_000;
 
 /// A user's external replication settings, and the progress so far.
@@ -44,9 +44,9 @@ pub(super) struct Order {
     /// them.
     pub(super) owner: Option<String>,
     pub(super) place: Place,
-    /// Whether the next transaction is skipped.
+    /// Whether the applier must skip the source's next transaction.
     pub(super) skips: bool,
-    /// A statement that was started, and whose completion was never recorded.
+    /// A replicated statement that was started, and whose completion was never recorded.
     pub(super) in_doubt: Option<String>,
 }
 
@@ -102,7 +102,7 @@ pub(super) async fn commit_if(
     Ok(session.query_drop("COMMIT").await?)
 }
 
-/// The SQL assignments that record a source position.
+/// The SQL assignments that record how far the external source's binlog has been applied.
 pub(super) fn reached(place: &Place, behind_s: u64) -> String {
     let gtids = place.gtids.as_deref().map_or(String::from("gtids"), quoted);
     let file = quoted(&place.file);

@@ -25,7 +25,7 @@ pub(super) enum Gtid {
 }
 
 impl Place {
-    /// Adds a transaction to the GTIDs before this position.
+    /// Advances this binlog position's GTID set past one transaction.
     pub(super) fn pass(&mut self, gtid: &Gtid) {
         let Some(gtids) = &mut self.gtids else {
             return;

@@ -8,7 +8,7 @@ const ACCOUNT: &str = "IN host_name VARCHAR(255), IN host_port INT, IN user_name
 const AT: &str = "IN log_name VARCHAR(512), IN log_position BIGINT";
 const TLS: &str = "IN ssl_encryption BOOL";
 const DELAY: &str = "IN delay_seconds INT";
-/// Maximum polls, at ten a second, while the start procedure waits for the node's first attempt.
+/// Maximum polls, at ten a second, while `rds_start_replication` waits for the node's first attempt to replicate.
 const START_POLLS_MAX: u32 = 150;
 
 /// The signatures and bodies of the stored procedures for external replication. AWS renamed `master` to `source` with MySQL 8.4:
@@ -139,7 +139,7 @@ fn start(checks: &str, skips: bool) -> String {
         &format!("NOT EXISTS (SELECT 1 FROM {SOURCE})"),
         "There is no external source: CALL mysql.rds_set_external_source first",
     );
-    // Clear the mark of an in-doubt statement only if replication had stopped with an error, so that the user has seen it.
+    // Forget a replicated statement of unknown outcome only if replication had stopped with an error, so that the user has seen it.
     let changes = format!(
         "in_doubt = IF(state = 'stopped' AND errno <> 0, NULL, in_doubt), state = 'starting', owner = NULL, \
          skip_one = {skips}, errno = 0, error = NULL"
@@ -169,7 +169,8 @@ fn status(flavour: Flavour) -> String {
     )
 }
 
-/// SQL for one transaction that records a user's command, and invalidates the node's work on the previous one.
+/// Builds the SQL transaction that records a user's external replication command, and invalidates the node's work on the previous
+/// command.
 fn order(before: &str, changes: &str) -> String {
     let follows = refuse(
         "@@GLOBAL.read_only",

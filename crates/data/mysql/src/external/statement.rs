@@ -9,7 +9,7 @@ use super::orders::quoted;
 use crate::admin::identifier;
 use crate::flavour::Flavour;
 
-/// The bytes of an event that are still to be read.
+/// A cursor over the unparsed bytes of a binlog event.
 pub(crate) struct Fields<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Fields<'a> {
@@ -80,7 +80,7 @@ pub(super) fn session(query: &QueryEvent<'_>, second: u32, flavour: Flavour) -> 
             11 => _ = (fields.counted(1)?, fields.counted(1)?),
             12 => pass_databases(&mut fields)?,
             131 => set.push(collations(&mut fields)?),
-            // As in the servers, a key that is not known ends the list: newer ones come last.
+            // An unknown status variable ends the list, as it does for the servers: newer variables come last.
             _ => break,
         }
     }
@@ -145,7 +145,7 @@ pub(super) fn seeds(mut fields: Fields<'_>) -> Option<String> {
     ))
 }
 
-/// The statements that give a user's variable its value.
+/// Translates a binlog's `User_var_event` into the statements that set that user variable.
 pub(super) fn variable(mut fields: Fields<'_>) -> Option<[String; 2]> {
     let name = identifier(&String::from_utf8_lossy(fields.counted(4)?));
     let mut names = String::from("SET character_set_client = utf8mb4");

@@ -42,7 +42,7 @@ const TABLE_ID_BYTES: usize = 6;
 const ENDS_STATEMENT: u8 = 1;
 const NEEDS_NO_DATABASE: u16 = 8;
 const STANDS_ALONE: u64 = 1;
-/// The rows of a statement go in parts of about this size, far below any `max_allowed_packet` in use.
+/// Target size of the row events in one `BINLOG` statement, far below any `max_allowed_packet` in use.
 const ROWS_BYTES_MAX: usize = 256 << 10;
 /// Prefixes of the housekeeping statements that RDS runs on its own tables.
 const HOUSEKEEPING: [&str; 3] = [
@@ -58,7 +58,7 @@ pub(super) enum Step {
     Run(Vec<u8>),
     /// The next statement commits implicitly, so a crash would leave its outcome in doubt. Holds its first words.
     Doubt(String),
-    /// The transaction is complete. Holds the position after it.
+    /// The replicated transaction is complete. Holds the source's binlog position after it.
     Commit(Place),
     /// The source has sent all of its binlog, up to this position.
     Idle(Place),
@@ -68,11 +68,11 @@ pub(super) struct Translator {
     flavour: Flavour,
     /// The position after the last complete transaction.
     place: Place,
-    /// The end offset of the last event that carried one.
+    /// The binlog offset read so far: the end position in the last event that had one.
     read_to: u64,
     gtid: Option<Gtid>,
     is_begun: bool,
-    /// Whether the transaction goes on until an event ends it. Otherwise it is one statement.
+    /// Whether the current binlog transaction continues until an event ends it. Otherwise it is a single statement.
     is_open: bool,
     skips: bool,
     /// The current statement's table map events, and the ids of the tables that are not replicated.
@@ -160,7 +160,8 @@ impl Translator {
         Some(())
     }
 
-    /// Tells the server the layout of the events that follow, and that they have no checksums.
+    /// Passes a binlog's format description event to the applying server, changed to say that the following events have no
+    /// checksums.
     fn describe(&mut self, event: &Event) {
         // A source that crashed may have left a part of a transaction at the end of a file.
         self.run("ROLLBACK");
@@ -307,7 +308,7 @@ impl Translator {
     }
 }
 
-/// A statement up to its first string literal, which may be a password.
+/// The text of a logged statement before its first string literal, which may be a password.
 fn first_words(query: &QueryEvent<'_>) -> String {
     query
         .query()

@@ -44,7 +44,8 @@ pub(crate) async fn pass_cascade(server: &RunningMysql, start: &str) -> Result<b
     Ok(true)
 }
 
-/// The table as `database.name`, where an applier's error is about a row that it was to delete.
+/// Extracts the table, as `database.name`, from an applier's error about a missing row that it was to delete. None for other
+/// errors.
 fn table_of_missing_row(error: &str) -> Option<&str> {
     let (_, named) = error.split_once("Could not execute Delete_rows event on table ")?;
     named

@@ -19,7 +19,7 @@ pub(super) const APPLYING: &str = "apply the relay log";
 /// The replication source.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Source {
-    /// Where it listens.
+    /// The address of the replication source.
     pub address: SocketAddr,
     /// The account with which the replica logs in to the source.
     pub(super) user: String,
@@ -38,7 +38,8 @@ impl Source {
         }
     }
 
-    /// A semi-synchronous source for the standby incarnation that `copy` names.
+    /// The settings with which a standby replicates semi-synchronously from `address`. `copy` names the standby's incarnation,
+    /// which has its own account.
     #[must_use]
     pub fn of_standby(address: SocketAddr, copy: &str) -> Source {
         Source {
@@ -56,7 +57,7 @@ pub struct FollowState {
     pub streaming: bool,
     /// Whether receiver and applier are both stopped, and not by an error of the applier.
     pub is_stopped: bool,
-    /// Whether all that it received is applied.
+    /// Whether the replica has applied all events that it has received.
     pub caught_up: bool,
     /// Whole seconds since the last applied event was logged; none when that is unknown.
     pub seconds: Option<u64>,

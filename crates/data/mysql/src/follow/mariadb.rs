@@ -65,7 +65,7 @@ pub(super) async fn apply_received(server: &RunningMysql) -> Result<bool, Engine
         return Ok(true);
     }
     if status.get("Slave_SQL_Running") == "Yes" {
-        // An applier without GTIDs was started by the code below, from a relay log position, and applies serially.
+        // An applier without GTIDs is one that this function started earlier, from a relay log position. It applies serially.
         return if status.get("Using_Gtid") == "No" {
             Ok(status.get("Slave_SQL_Running_State").contains(ALL_READ))
         } else {
@@ -166,7 +166,7 @@ impl SlaveStatus {
     }
 }
 
-/// A server's GTID positions, as transaction counts.
+/// A MariaDB server's GTID positions, as transaction counts.
 struct Positions {
     /// The position in the server's own binlog. A writer's data matches it.
     logged: Option<u64>,

@@ -197,7 +197,7 @@ impl ReplicaStatus {
         self.get(column).parse().ok().filter(|errno| *errno != 0)
     }
 
-    /// Whether all that was received is applied.
+    /// Whether the replica has applied all transactions that it has received.
     async fn has_applied(&self, server: &RunningMysql) -> Result<bool, EngineError> {
         let received = literal(&one_line(&self.get("Retrieved_Gtid_Set")))?;
         let ask = format!("SELECT GTID_SUBSET({received}, @@GLOBAL.gtid_executed) AS has");

@@ -19,7 +19,7 @@ const DOING: &str = "mirror the binary log";
 /// Maximum binlog bytes in one message to the standby.
 const RANGE_BYTES_MAX: u64 = 4 << 20;
 
-/// A file of a binary log, up to the end of a transaction.
+/// A binlog file's name, and its size up to the end of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogSize {
     pub(super) name: String,
@@ -31,7 +31,7 @@ pub struct LogSize {
 pub struct LogRange {
     pub(super) name: String,
     pub(super) at: u64,
-    /// Its length.
+    /// The length of the binlog range.
     pub bytes: u64,
 }
 
@@ -79,7 +79,7 @@ pub struct LogMirror {
     pub(super) folder: PathBuf,
     /// The bytes mirrored so far of each binlog file.
     held: BTreeMap<String, u64>,
-    /// The primary's latest binlog file sizes that are completely mirrored.
+    /// The primary's binlog file sizes as of the last time that the standby had copied them completely.
     pub(super) whole: Vec<LogSize>,
 }
 
@@ -170,7 +170,7 @@ impl LogMirror {
         Ok(())
     }
 
-    /// Records that the mirror is complete up to these file sizes of the primary.
+    /// Records that the standby's copy of the primary's binlog is complete up to these file sizes.
     pub fn note_whole(&mut self, primary: Vec<LogSize>) {
         self.whole = primary;
     }

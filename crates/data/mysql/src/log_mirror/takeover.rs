@@ -73,8 +73,8 @@ impl LogMirror {
     }
 }
 
-/// Appends the applied transactions that the mirror lacks. The relay log has their events as the primary wrote them, but not the
-/// head of a new file.
+/// Appends to the standby's copy of the primary's binlog the applied transactions that it lacks. The relay log has their original
+/// events, but not the header of a new file.
 fn append_received(
     (mirrored, file): (&str, &File),
     data: &Path,
@@ -102,8 +102,8 @@ fn append_received(
                     let server = begun.server;
                     let number = begun.number;
                     if taken == Some((server.clone(), number)) {
-                        // The same GTID twice means that the transaction was truncated and resent, so the mirror cannot be
-                        // completed.
+                        // The same GTID twice means that the transaction was truncated and resent. The standby's copy of the
+                        // primary's binlog then cannot be completed.
                         return Err(apart());
                     }
                     let is_lacking =
@@ -150,8 +150,8 @@ impl WholeMirror {
         moved.map_err(EngineError::io(DOING))
     }
 
-    /// Installs the mirror as the server's binlog. The server's own files are moved to the mirror's folder, since deleting them
-    /// can be slow.
+    /// Installs the copy of the former primary's binlog as this server's binlog. The server's own files are moved to that copy's
+    /// folder, since deleting them can be slow.
     pub(super) fn move_into(self, data: &Path, account: &EngineAccount) -> io::Result<()> {
         let own = log_files(data)?;
         let last = data.join(own.last().ok_or(ErrorKind::NotFound)?);

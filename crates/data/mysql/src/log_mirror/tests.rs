@@ -16,7 +16,7 @@ use crate::gtid_set::GtidSet;
 const IN_USE: u8 = 1;
 const ROTATE: u8 = 4;
 
-/// A file of the primary's log, and where each of its transactions begins.
+/// A test binlog file of the primary, and the offset of each transaction in it.
 struct Log {
     bytes: Vec<u8>,
     begins: Vec<usize>,
@@ -54,7 +54,7 @@ impl Log {
     }
 }
 
-/// Feeds these binlog files to a mirror.
+/// Feeds these binlog files to a standby's copy of its primary's binlog.
 async fn pull(mirror: &mut LogMirror, files: &[(&str, &[u8])]) {
     let size = |(name, bytes): &(&str, &[u8])| LogSize {
         name: (*name).to_owned(),
@@ -69,7 +69,8 @@ async fn pull(mirror: &mut LogMirror, files: &[(&str, &[u8])]) {
     mirror.note_whole(sizes);
 }
 
-/// Promotes a standby that has received `relayed` and applied up to a transaction. Answers its log's files.
+/// Promotes a standby that has received the relay log `relayed`, and applied it up to transaction `applied`. Returns its binlog
+/// files.
 fn promote(
     root: &Path,
     mirror: LogMirror,

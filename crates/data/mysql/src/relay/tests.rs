@@ -22,7 +22,7 @@ fn file(folder: &Path, name: &str, before: u64, seconds: &[u32]) -> BinlogFile {
     }
 }
 
-/// The numbers and seconds of the transactions that are chosen for a copy which has those up to `has`.
+/// The numbers and timestamps of the transactions that a restore replays, onto a backup that has those up to number `has`.
 fn chosen(legs: &[&[BinlogFile]], has: u64, to_ms: Option<u64>) -> io::Result<Vec<(u64, u64)>> {
     let folder = tempfile::tempdir()?;
     let leg = |files: &&[BinlogFile]| BinlogLeg {

@@ -140,7 +140,7 @@ async fn a_copy_of_a_killed_writers_files_follows_it_where_they_end() {
         .arg(reader.paths.data())
         .status();
     assert!(copied.unwrap().success());
-    // Plant half-written replication metadata, as a view of a replicating writer's volume may contain.
+    // Plant half-written replication metadata, as a snapshot of the volume of a writer that replicates may contain.
     for (name, half) in [
         ("master.info", "33\n"),
         ("relay-log.info", ""),

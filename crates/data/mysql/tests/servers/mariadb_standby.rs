@@ -87,7 +87,7 @@ impl Servers {
         self.first.sql(&self.bed, "secret99", &insert)
     }
 
-    /// Waits until a member has these rows.
+    /// Waits until a server's test table has these rows.
     async fn has(&self, member: &Member, wanted: &str) {
         let since = Instant::now();
         while self.rows(member) != wanted {

@@ -1,4 +1,4 @@
-//! MariaDB servers for tests: one member each, and the master user's statements.
+//! MariaDB servers for tests, and helpers that run SQL on them.
 
 use std::net::SocketAddr;
 use std::process::{Command, Output};

@@ -18,7 +18,8 @@ const CATALOGS: [&str; 25] = [
     "pg_publication", "pg_publication_rel", "pg_rewrite", "pg_statistic_ext", "pg_trigger", "pg_ts_config", "pg_ts_dict", "pg_type", "pg_user_mapping",
 ];
 
-/// The rest of a database's schema, as catalog, object and definition. VACUUM and TRUNCATE change other columns of `pg_class`.
+/// Queries the schema definitions in system catalogs that also change without DDL, as catalog, object and definition. For example,
+/// VACUUM and TRUNCATE change other columns of `pg_class`.
 const DEFINITIONS: &str = "
     SELECT tableoid, oid, concat((relowner, relacl, reloptions, relpersistence, relreplident, relrowsecurity, relforcerowsecurity, relpartbound)) FROM pg_class
     UNION ALL SELECT 'pg_class'::regclass, attrelid, concat((attname, attnum, atttypid, atttypmod, attnotnull, attcollation, attidentity, attacl)) FROM pg_attribute WHERE attnum > 0 AND NOT attisdropped
@@ -34,8 +35,8 @@ const LARGE_OBJECTS: &str = "
     SELECT 'the large objects', concat(count(*), ' ', sum(hashtextextended(concat(id, ' ', xmin), 0)))
     FROM (SELECT loid, xmin FROM pg_largeobject UNION ALL SELECT oid, xmin FROM pg_largeobject_metadata) r (id, xmin)";
 
-/// Digests of roles, databases and their settings. The master password is excluded, since our catalog carries it to the green
-/// side.
+/// Queries digests of roles, databases and their settings. The master password is excluded, since Quorate itself copies it to a
+/// blue/green deployment's green side.
 const SHARED: &str = "
     SELECT 'role ' || rolname, md5(concat((rolinherit, rolcreaterole, rolcreatedb, rolcanlogin, rolbypassrls, rolconnlimit, extract(epoch FROM rolvaliduntil)),
         CASE WHEN rolname <> $1 THEN rolpassword END, ARRAY(SELECT DISTINCT roleid FROM pg_auth_members WHERE member = r.oid ORDER BY 1))) FROM pg_authid r

@@ -12,7 +12,7 @@ use crate::{ADMIN_DATABASE, REPLICATION_ROLE, RunningPostgres, Upstream};
 
 /// The name of publications and subscriptions, and the prefix of slots.
 pub(super) const NAME: &str = "rds_blue_green";
-/// Tables in one batch. Bounded because each takes a lock.
+/// Maximum tables added to a publication in one batch, since each takes a lock.
 const TABLES_AT_ONCE: usize = 50;
 
 async fn slot_name(session: &Session) -> Result<String, EngineError> {
@@ -88,7 +88,7 @@ pub(super) async fn subscribe(
             quote(&database)
         ));
         let session = Session::open(server, &database).await?;
-        // If the green copy still has the blue side's publication, this database has not subscribed yet.
+        // If a blue/green deployment's green database still has the publication copied from blue, it has not subscribed yet.
         if !session
             .texts(&format!(
                 "SELECT '' FROM pg_publication WHERE pubname = '{NAME}'"

@@ -14,7 +14,8 @@ pub(super) const DOING: &str = "replicate between blue and green";
 /// Databases processed concurrently. More would shorten a switchover's write pause, but each session counts towards
 /// `max_connections`.
 const DATABASES_AT_ONCE: usize = 4;
-/// The users' relations, as `c`. With the administrator's search path, `regclass` prints their schemas.
+/// An SQL `FROM` clause that selects users' relations under the alias `c`. With the administrator's search path, `regclass` prints
+/// their schemas.
 pub(super) const RELATIONS: &str = "pg_class c WHERE c.oid >= 16384 AND c.relpersistence <> 't' AND c.relnamespace::regnamespace::text <> 'information_schema'";
 
 /// An administrator's session whose commits wait for the standby.

@@ -17,12 +17,12 @@ use crate::timelines::{Ancestry, history_file};
 /// The default WAL segment size of `initdb`.
 const SEGMENT_BYTES: u64 = 16 << 20;
 
-/// The folder of the snapshots that decoding restarts from.
+/// The folder of the serialized snapshots from which logical decoding restarts.
 pub(super) fn snapshots(paths: &MemberPaths) -> PathBuf {
     paths.data().join("pg_logical/snapshots")
 }
 
-/// The folder of a slot.
+/// The folder of a replication slot.
 pub(super) fn slot_folder(paths: &MemberPaths, name: &str) -> PathBuf {
     paths.data().join("pg_replslot").join(name)
 }
@@ -73,7 +73,7 @@ pub(super) fn segment_start(position: WalPosition) -> WalPosition {
     WalPosition(position.0 - position.0 % SEGMENT_BYTES)
 }
 
-/// The history of the newest timeline among the files of the log, which is the one that the server is on or turns to.
+/// Reads the history of the newest timeline in the WAL folder. The server is on that timeline, or is switching to it.
 fn newest_ancestry(folder: &Path, names: &BTreeSet<String>) -> Result<Ancestry, EngineError> {
     const DOING: &str = "read the history of the log";
     let timeline = |name: &String| u32::from_str_radix(name.strip_suffix(".history")?, 16).ok();

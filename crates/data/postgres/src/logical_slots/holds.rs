@@ -1,4 +1,5 @@
-//! The two slots that only retain WAL or catalog rows, which `module/slot_commands.c` sets.
+//! Quorate's two replication slots that only retain WAL or catalog rows for failing over users' logical slots.
+//! `module/slot_commands.c` sets them.
 
 use quorate_engines::{EngineError, WalPosition};
 use serde::{Deserialize, Serialize};
@@ -7,9 +8,10 @@ use tokio_postgres::Client;
 use crate::probe::{ask, drop_slot, get, slots};
 use crate::roles::run;
 
-/// The primary's slot that keeps `VACUUM` from removing catalog rows that the recorded logical slots need.
+/// The primary's replication slot that keeps `VACUUM` from removing the catalog rows that users' logical slots need after a
+/// failover.
 pub(super) const CATALOG_HOLD: &str = "rds_failover_catalog";
-/// The standby's slot that retains the WAL and `pg_logical` files that the recorded logical slots need.
+/// The standby's replication slot that retains the WAL and `pg_logical` files that users' logical slots need after a failover.
 pub(super) const LOG_HOLD: &str = "rds_failover_log";
 
 /// A transaction id, which wraps around.
@@ -18,7 +20,7 @@ pub(super) const LOG_HOLD: &str = "rds_failover_log";
 pub(super) struct Xid(pub(super) u32);
 
 impl Xid {
-    /// The older of the two, as `TransactionIdPrecedes` has it.
+    /// The older of two transaction ids, allowing for wraparound as `TransactionIdPrecedes` does.
     pub(super) fn older(self, other: Xid) -> Xid {
         if self.0.wrapping_sub(other.0) >= 1 << 31 {
             self
@@ -36,7 +38,8 @@ pub(super) async fn logs_logically(admin: &Client) -> Result<bool, EngineError> 
         .is_empty())
 }
 
-/// The oldest transaction id whose catalog rows our retention slot retains; none if the slot is missing.
+/// The oldest transaction id whose system catalog rows Quorate's replication slot protects from `VACUUM`; none if that slot is
+/// missing.
 pub(super) async fn held_catalog(admin: &Client) -> Result<Option<Xid>, EngineError> {
     const QUERY: &str = "SELECT catalog_xmin::text::oid FROM pg_replication_slots
                           WHERE slot_name = $1 AND catalog_xmin IS NOT NULL";
@@ -44,7 +47,8 @@ pub(super) async fn held_catalog(admin: &Client) -> Result<Option<Xid>, EngineEr
     rows.first().map(|row| get(row, 0).map(Xid)).transpose()
 }
 
-/// Sets the oldest transaction whose catalog rows our retention slot retains. `None` drops the slot.
+/// Sets the oldest transaction id whose system catalog rows Quorate's replication slot protects from `VACUUM`. `None` drops the
+/// slot.
 pub(super) async fn hold_catalog(admin: &Client, from: Option<Xid>) -> Result<(), EngineError> {
     let Some(Xid(from)) = from else {
         return drop_slot(admin, CATALOG_HOLD).await;
@@ -53,7 +57,7 @@ pub(super) async fn hold_catalog(admin: &Client, from: Option<Xid>) -> Result<()
     run(admin, "keep catalog rows for logical slots", &command).await
 }
 
-/// Sets the position from which our retention slot retains WAL. `None` drops the slot.
+/// Sets the position from which Quorate's replication slot on a standby retains WAL. `None` drops the slot.
 pub(super) async fn hold_log(admin: &Client, from: Option<WalPosition>) -> Result<(), EngineError> {
     let present = slots(admin).await?;
     if let Some(hold) = present.iter().find(|slot| slot.name == LOG_HOLD) {

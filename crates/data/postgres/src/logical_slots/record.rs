@@ -1,4 +1,4 @@
-//! The record of a primary's logical slots: one row in the administrator's database.
+//! The saved state of a primary's logical replication slots: one row in the administrator's database.
 
 use quorate_engines::{EngineError, WalPosition};
 use serde::{Deserialize, Serialize};
@@ -30,17 +30,17 @@ pub(super) struct RecordedSlot {
 /// A slot's positions and files, from which another server can create it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SlotCopy {
-    /// The object id of its database.
+    /// The OID of the logical slot's database.
     pub(super) database: u32,
     pub(super) catalog_xmin: Xid,
     pub(super) restart: WalPosition,
     pub(super) confirmed: WalPosition,
-    /// Its state file in hex, for its plugin and options. The positions in there may be older.
+    /// The logical slot's state file in hex, which supplies its plugin and options. The WAL positions in it may be outdated.
     pub(super) state: String,
     /// The slot's serialized decoding snapshot. Without it, decoding from `restart` would skip the transactions that were running
     /// there.
     pub(super) snapshot: Option<SnapshotFile>,
-    /// The files in `pg_logical/mappings` that it needs. A standby writes them itself, from the log.
+    /// The files in `pg_logical/mappings` that the logical slot needs. A standby writes them itself, from the WAL.
     pub(super) mappings: Vec<String>,
 }
 

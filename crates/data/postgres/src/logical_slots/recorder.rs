@@ -26,7 +26,7 @@ const REQUEST: &str = "pg_stat_tmp/quorate_slots";
 pub struct SlotRecorder {
     /// Whether the server runs with `wal_level = logical`; none until that is first checked.
     is_logical: Option<bool>,
-    /// The record that the table holds; none while that is unknown.
+    /// The state of the logical slots as last saved to their failover table; none while the table's content is unknown.
     written: Option<Written>,
 }
 
@@ -43,11 +43,11 @@ impl SlotRecorder {
         self.is_logical == Some(true)
     }
 
-    /// Reconciles the record of logical slots once. `author` names this primary; without one there is no standby, and nothing is
-    /// recorded or held.
+    /// Saves the logical slots' current state for a failover, if needed. `author` names this primary. It is none if there is no
+    /// standby, and nothing is saved or retained then.
     ///
     /// # Errors
-    /// [`EngineError::Sql`], [`EngineError::Io`], [`EngineError::Unexpected`]. The last record stays valid.
+    /// [`EngineError::Sql`], [`EngineError::Io`], [`EngineError::Unexpected`]. The last saved state stays valid.
     pub async fn keep(
         &mut self,
         server: &RunningPostgres,
@@ -90,7 +90,7 @@ impl SlotRecorder {
             }),
             None => None,
         };
-        // After a failure from here on, it is unknown what the table holds.
+        // Clear the cached slot state first: if the write fails, the content of the slots' failover table is unknown.
         if self
             .written
             .take()
@@ -118,12 +118,12 @@ impl SlotRecorder {
     }
 }
 
-/// Claims the backends' request file by renaming it, so that later requests create a new one. Deleting the returned file releases
-/// the waiting backends.
+/// Claims the file by which backends ask for the logical slots to be saved. It is renamed, so that later requests create a new one.
+/// Deleting the returned file releases the waiting backends.
 fn take_request(server: &RunningPostgres) -> io::Result<Option<PathBuf>> {
     let request = server.paths().data().join(REQUEST);
     let taken = request.with_extension("taken");
-    // First serve a request that an earlier, failed attempt had already claimed.
+    // A request file that an earlier, failed attempt to save the logical slots had claimed is served first.
     if taken.try_exists()? {
         return Ok(Some(taken));
     }

@@ -23,7 +23,7 @@ const FETCH_EVERY: Duration = Duration::from_secs(5);
 /// The longest that the primary may take to send one file.
 const FILE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Keeps a standby able to take over its primary's logical slots. Dropping it ends a fetch.
+/// Retains and fetches the WAL that a standby needs to take over its primary's logical slots. Dropping it ends a running fetch.
 #[derive(Debug, Default)]
 pub struct SlotRetention {
     /// The WAL fetch in progress, if any. It runs in the background, so that a hung primary cannot delay a promotion.
@@ -32,7 +32,7 @@ pub struct SlotRetention {
 }
 
 impl SlotRetention {
-    /// Reconciles once the WAL that the standby retains for the recorded slots.
+    /// Makes the standby retain, and if necessary fetch, the WAL that its primary's saved logical slots need.
     ///
     /// # Errors
     /// [`EngineError::Sql`], [`EngineError::Io`], [`EngineError::Unexpected`], also those of a fetch that has ended.

@@ -23,9 +23,9 @@ pub struct SlotTakeover {
 /// The outcome of a promotion for the former primary's logical slots.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CarriedSlots {
-    /// All slots were recreated except these.
+    /// All logical slots were recreated on the new primary, except these.
     AllBut(Vec<LostSlot>),
-    /// The former primary may have had slots, but left no record.
+    /// The former primary may have had logical slots, but did not save their state.
     Unrecorded,
 }
 
@@ -34,7 +34,7 @@ pub enum CarriedSlots {
 pub struct LostSlot {
     /// The slot's name.
     pub name: String,
-    /// The reason, as a clause.
+    /// Why the logical slot was lost, as a clause for a message.
     pub why: String,
 }
 
@@ -55,7 +55,7 @@ impl SlotTakeover {
         SlotTakeover { obstacle }
     }
 
-    /// Comes after the promotion, and creates the slots that the primary called `author` has recorded.
+    /// After the promotion, recreates the logical slots whose state the former primary `author` saved.
     ///
     /// # Errors
     /// [`EngineError::Sql`] when the server does not answer.
@@ -66,7 +66,7 @@ impl SlotTakeover {
     ) -> Result<CarriedSlots, EngineError> {
         let admin = server.admin().await?;
         let record = match SlotRecord::read(&admin).await {
-            // Give up on an unparsable record: a retry would fail too, and the instance must come up.
+            // Give up if the logical slots' saved state is unparsable: a retry would fail too, and the instance must come up.
             Err(error @ EngineError::Unexpected { .. }) => {
                 tracing::warn!(%error, "the record of logical slots is unreadable");
                 None

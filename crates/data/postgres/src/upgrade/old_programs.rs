@@ -22,7 +22,7 @@ const PROGRAMS: [&str; 3] = ["postgres", "pg_controldata", "pg_resetwal"];
 /// Folders that systems keep libraries in, and below which others may be, as in `/usr/lib/x86_64-linux-gnu`.
 const LIBRARIES: [&str; 5] = ["/usr/local/lib", "/usr/lib", "/usr/lib64", "/lib", "/lib64"];
 
-/// Where `pg_upgrade` finds the earlier version's programs, and what it has to see for that.
+/// The folder in which `pg_upgrade` finds the old version's executables, and the mounts that it needs to run them.
 pub(super) struct OldPrograms {
     pub(super) bin: PathBuf,
     pub(super) view: MountView,
@@ -82,7 +82,7 @@ impl Loader {
         let server = place.read(&old.program("postgres"))?;
         let named = interpreter(&server)
             .ok_or_else(|| io::Error::other("the server's program does not name its loader"))?;
-        // Resolve symlinks within the old root, since absolute ones refer to its top folder.
+        // Resolve symlinks within the old version's root file system, since absolute ones refer to its top folder.
         let program = within(earlier, &place.resolve(&named)?);
         let prefix = old.bin().parent().unwrap_or(Path::new("/"));
         let mut folders = vec![prefix.join("lib")];
@@ -173,7 +173,7 @@ mod tests {
     #[test]
     fn a_program_is_started_with_the_libraries_of_its_own_root() {
         let found = find_postgres(&[]).expect("PostgreSQL must be installed to run these tests");
-        // With `/` as the old root, the loader script runs without any mount.
+        // With `/` as the old version's root file system, the wrapper script runs without any mount.
         let loader = Loader::of(&found[0], Path::new("/")).unwrap();
         let folder = tempfile::tempdir().unwrap();
         let script = folder.path().join("it's postgres");

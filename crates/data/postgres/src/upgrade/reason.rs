@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-/// Maximum lines quoted from a file that the tool names.
+/// Maximum lines quoted from a details file that `pg_upgrade` names in its output.
 const FILE_LINES_MAX: usize = 5;
 
-/// The reason for a failure: the output below the failed step. If that names a file with details, `read` loads it, and an excerpt
-/// replaces the name.
+/// Extracts why `pg_upgrade` failed: its output below the failed step. If that names a file with details, `read` loads it, and an
+/// excerpt replaces the name.
 pub(super) fn refusal(said: &str, read: impl Fn(&Path) -> Option<String>) -> String {
     let lines: Vec<&str> = said.lines().map(str::trim).collect();
     // `pg_upgrade` prints one line for each step, which ends with the step's result.
@@ -45,7 +45,7 @@ pub(super) fn refusal(said: &str, read: impl Fn(&Path) -> Option<String>) -> Str
     told.join(" ")
 }
 
-/// The last error that a log has; its last lines where it has none.
+/// The last error in a log, or its last lines if it has no error.
 fn last_error(log: &str) -> String {
     let mut lines = log.lines().rev();
     let is_error = |line: &&str| {

@@ -21,10 +21,10 @@ use crate::server::{PostgresHost, PostgresServer};
 use crate::tools::PostgresTools;
 use crate::{ADMIN_ROLE, locales};
 
-/// How long an empty server may take to start, and to stop.
+/// How long the new version's still empty server may take to start, and to stop.
 const EMPTY_WAIT: Duration = Duration::from_secs(60);
 
-/// One member's major version upgrade.
+/// The major version upgrade of one PostgreSQL server's data.
 #[derive(Debug, Clone)]
 pub struct PostgresUpgrade {
     old: PostgresHost,
@@ -94,7 +94,8 @@ impl PostgresUpgrade {
         self.run(&self.place, |_| self.rehearsal(port)).await
     }
 
-    /// Upgrades the data; durable when this returns. No server runs on it. `config` is what it ran with.
+    /// Upgrades the data with `pg_upgrade`; the result is durable on return. No server may run on the data. `config` is the old
+    /// server's configuration.
     ///
     /// # Errors
     /// [`EngineError::Tool`], [`EngineError::NoSpace`].
@@ -134,7 +135,7 @@ impl PostgresUpgrade {
         let mut command = ["/bin/sh", "-c", include_str!("rehearse.sh"), "rehearse"]
             .map(OsString::from)
             .to_vec();
-        // Put the rehearsal's copy beside the data folder, which keeps it off an Aurora cluster's volume.
+        // Put the copy for the upgrade's dry run beside the data folder, which keeps it off an Aurora cluster's volume.
         let copy = self.paths.root().join("rehearsal");
         command.extend(
             [
@@ -150,7 +151,8 @@ impl PostgresUpgrade {
         command
     }
 
-    /// Runs a command, which holds the lock of `locked`. `tool` gets the folder of the earlier version's programs.
+    /// Runs an upgrade command while holding the lock on the folder `locked`. `tool` builds the command from the folder of the old
+    /// version's executables.
     async fn run(
         &self,
         locked: &MemberPaths,
@@ -240,7 +242,7 @@ async fn refuse_logical_slots(server: &RunningPostgres) -> Result<(), EngineErro
     })
 }
 
-/// Gives a database of a server that nobody else uses the collations of our locales.
+/// Adds the collations of Quorate's bundled locales to a database. The server must have no other clients.
 async fn add_collations(server: &RunningPostgres, database: &str) -> Result<(), EngineError> {
     let admin = server.admin().await?;
     let name = identifier(database);

@@ -1,5 +1,4 @@
-//! Whatever cancels a commit that waits for the standby, the client hears of no success before the
-//! standby has it.
+//! Tests that no cancel makes a client see success for a commit before the synchronous standby has it.
 
 use std::process::Output;
 use std::time::{Duration, Instant};
@@ -12,7 +11,7 @@ use tokio::task::JoinHandle;
 use crate::bed::READY;
 use crate::support::{Bed, Member, eventually, psql_command, stdout};
 
-/// How long a cancelled commit is watched; without the module it returns at once.
+/// How long the test checks that a cancelled commit keeps waiting. Without our preloaded library it would return at once.
 const WATCHED: Duration = Duration::from_millis(400);
 /// The server's warning for a commit that returned without its standby.
 const BETRAYAL: &str = "synchronous replication";
@@ -67,7 +66,7 @@ impl Pair {
         }
     }
 
-    /// The backend that sleeps in a statement.
+    /// Waits for a backend to be in `pg_sleep`, and returns its PID.
     async fn sleeper(&self) -> Pid {
         let admin = self.primary.admin().await.unwrap();
         let since = Instant::now();
@@ -237,6 +236,6 @@ async fn a_node_that_cannot_build_the_module_serves_without_it() {
     pair.second.signal_all(Signal::SIGSTOP);
     let session = pair.session(&["INSERT INTO t VALUES (1)"]);
     pair.cancel_as_administrator(pair.waiter().await).await;
-    // Without the module, the client hears of a commit that the standby lacks.
+    // Without our preloaded library, the client sees success for a commit that the standby lacks.
     assert!(heard(&session.await.unwrap()).contains(BETRAYAL));
 }

@@ -1,4 +1,4 @@
-//! No engine outlives its node, its lease or its first process.
+//! Tests that no engine process outlives its node, its lease, or the engine's main process.
 
 use std::fs;
 use std::process::{Child, Command, Stdio};
@@ -16,7 +16,7 @@ const BUSY: &str = "SELECT count(*) FROM pg_proc a, pg_proc b, pg_proc c";
 const GONE_WITHIN: Duration = Duration::from_secs(5);
 const FROZEN_FOR: Duration = Duration::from_secs(5);
 
-/// A node in a process of its own that serves a member; killed at the end of the test in any case.
+/// A test node in its own process, which runs one server. It is killed when the test ends.
 struct Node(Child);
 
 impl Node {

@@ -207,7 +207,7 @@ async fn what_an_extension_brings_is_its_creators_and_lends_nobody_permissions()
     ] {
         stdout(&member.psql(&ca, sql));
     }
-    // Versions before 1.5.2 refuse non-superusers.
+    // `pg_repack` before 1.5.2 refuses non-superusers, so the insert may fail.
     let inserted = member.psql(&ca, "INSERT INTO t VALUES (1)");
     let who = stdout(&member.psql(&ca, "SELECT who FROM seen"));
     assert_eq!(who, if inserted.status.success() { "app" } else { "" });

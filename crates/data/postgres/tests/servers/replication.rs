@@ -155,7 +155,8 @@ async fn a_barrier_that_fails_leaves_commits_as_they_were() {
     }
     stdout(&first.psql(&bed.ca(), "INSERT INTO t VALUES (1)"));
 
-    // If the standby hangs during the sync barrier, it is removed as the synchronous standby, and writers continue.
+    // If the standby hangs while synchronous replication is being enabled, it is removed as the synchronous standby, and writers
+    // continue.
     let (second, _follower) = bed.standby(&first, &primary, "m2").await;
     let admin = primary.admin().await.unwrap();
     while replication_peers(&admin)

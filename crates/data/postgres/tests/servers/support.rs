@@ -69,7 +69,7 @@ impl Bed {
         self.shared.ca()
     }
 
-    /// A member's folder with certificates and no data.
+    /// Creates a server's folder with certificates and no data.
     pub(crate) fn member(&self, name: &str) -> Member {
         let account = &self.host.account;
         let paths = MemberPaths::new(&self.shared.root().join(name), account).unwrap();
@@ -172,7 +172,7 @@ impl Member {
         }
     }
 
-    /// How this member reaches `source`.
+    /// The settings with which this server connects to `source` for replication.
     pub(crate) fn upstream(&self, source: &Member) -> Upstream {
         Upstream {
             host: String::from("127.0.0.1"),
