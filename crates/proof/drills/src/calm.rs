@@ -24,13 +24,13 @@ pub use database::CalmDatabase;
 
 /// Pause of a client between two requests.
 const PAUSE: Duration = Duration::from_millis(100);
-/// Interval for polling the leaders.
+/// Interval for polling the region for changes of its resources' leaders.
 const POLL_EVERY: Duration = Duration::from_millis(200);
 /// The length of a test sleep. How late it wakes up shows how busy the machine is.
 const TICK: Duration = Duration::from_millis(20);
 /// The deadline for a failover after a zone is paused.
 const NOTICED_WITHIN: Duration = Duration::from_secs(10);
-/// Maximum failures that are reported with their messages.
+/// Maximum failed requests that the drill reports with their messages.
 const FAILURES_TOLD: usize = 10;
 
 /// A resource, such as a table or a DB instance, to which a drill's client sends requests in a loop.
@@ -47,7 +47,7 @@ pub trait CalmRegion: Send + Sync {
     /// Each resource's leader and the running engines, by name. The drill reports any change.
     fn state(&self) -> Boxed<'_, anyhow::Result<BTreeMap<String, String>>>;
 
-    /// The key in `state` whose value must change when a zone is paused, and that zone.
+    /// A resource's key in `state`, and the zone of its leader. Pausing that zone must change the key's value.
     fn led(&self) -> Boxed<'_, anyhow::Result<(String, ZoneName)>>;
 }
 
@@ -56,13 +56,13 @@ pub trait CalmRegion: Send + Sync {
 pub struct Requests {
     /// Requests that succeeded.
     pub done: u64,
-    /// Refused, or without an answer.
+    /// The number of requests that were refused or got no response.
     pub failed: u64,
     /// The latency of the slowest request.
     pub longest_ms: u64,
 }
 
-/// The drill's result. Times are milliseconds since its clients began.
+/// The result of the drill that checks for false failovers. Times are milliseconds since its clients began.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CalmVerdict {
     /// How long the clients worked.
@@ -71,7 +71,7 @@ pub struct CalmVerdict {
     pub requests: BTreeMap<String, Requests>,
     /// Leader changes and engine restarts that happened without any fault.
     pub changes: Vec<(u64, String)>,
-    /// Requests that failed, the first ones.
+    /// The first few failed requests, each with its time and error message.
     pub failures: Vec<(u64, String)>,
     /// The longest delay of one of this process's timers, which shows how busy the machine was.
     pub timers_late_ms: u64,
@@ -226,7 +226,7 @@ fn ms(time: Duration) -> u64 {
 
 type ClientOutcome = (String, Requests, Vec<(u64, String)>);
 
-/// A client for each resource.
+/// The drill's running clients, one for each resource.
 struct Clients {
     stop: watch::Sender<bool>,
     working: JoinSet<ClientOutcome>,

@@ -28,7 +28,7 @@ const READ_WITHIN: Duration = Duration::from_secs(60);
 /// The DynamoDB drill's fault, load and duration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DynamoDbDrill {
-    /// The fault; none for a drill of load alone.
+    /// The fault to inject; none to run the load without a fault.
     pub fault: Option<Fault>,
     /// How many clients there are; 1 to 256.
     pub clients: u32,

@@ -1,4 +1,4 @@
-//! The faults that a drill injects, and who carries them out.
+//! The faults that a drill injects, and the interface that injects them.
 
 use std::fmt;
 
@@ -19,8 +19,8 @@ pub enum Fault {
     KillEngine,
     /// Every process of the zone is stopped (SIGSTOP), and goes on when the fault is healed.
     PauseZone,
-    /// The node process that holds the primary is stopped; its engines run on until their guard processes kill them when the
-    /// lease has expired.
+    /// The node process that holds the primary is stopped (SIGSTOP). Its database engines run on until their supervisors kill them
+    /// at lease expiry.
     PauseNode,
 }
 
@@ -34,7 +34,7 @@ impl Fault {
         Fault::PauseNode,
     ];
 
-    /// The word on the command line.
+    /// The fault's name on the command line.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -71,8 +71,8 @@ impl std::str::FromStr for Fault {
 
 /// Carries faults out in a live region.
 pub trait FaultTarget: Send + Sync {
-    /// Injects the fault in a zone; returns once it is there. `instance` tells which engine, and which node of
-    /// the zone, where the fault concerns one of several.
+    /// Injects the fault in a zone, and returns once it is in effect. `instance` selects the engine or node of the zone, if the
+    /// fault hits only one.
     fn inject<'a>(
         &'a self,
         fault: Fault,

@@ -23,7 +23,7 @@ const SKEW_US: u64 = 2_000;
 const AGREED_WITHIN: Duration = Duration::from_secs(120);
 const POLL_EVERY: Duration = Duration::from_millis(20);
 
-/// A global table of the drill's own. Regions are counted in the order of their names in `regions`.
+/// A global table created for one drill. A region is identified by its index in `regions`.
 pub trait DrillGlobalTable {
     /// The regions in which the table has replicas.
     fn regions(&self) -> Vec<String>;
@@ -56,11 +56,12 @@ pub struct GlobalDrill {
 /// The result of the global table drill.
 #[derive(Debug, Serialize)]
 pub struct GlobalVerdict {
-    /// Whether every region took writes during the cut, and all hold the latest afterwards.
+    /// Whether every region accepted writes while the links between regions were cut, and all converged on the latest writes
+    /// afterwards.
     pub kept: bool,
-    /// Writes that each region acknowledged during the cut.
+    /// The number of writes that each region acknowledged while the links between regions were cut.
     pub written: BTreeMap<String, usize>,
-    /// How long after the cut's end all regions held the latest writes; none if they did not.
+    /// The time from restoring the links until all regions held the latest writes; none if they never did.
     pub agreed_after_ms: Option<u64>,
     /// Which writes conflicted, and which won.
     pub convergence: ConvergenceVerdict,

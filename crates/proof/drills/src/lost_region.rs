@@ -21,7 +21,7 @@ use crate::{
 
 const FIRST_WRITE_WITHIN: Duration = Duration::from_secs(60);
 
-/// Two live regions.
+/// The two live regions of the region-loss drill.
 pub trait DrillRegions {
     /// An available instance in the first region, and its available replica in the second.
     fn create(&self) -> impl Future<Output = anyhow::Result<(DrillInstance, DatabaseTarget)>>;
@@ -38,12 +38,12 @@ pub trait DrillRegions {
 pub struct RegionVerdict {
     #[serde(flatten)]
     writes: LedgerVerdict,
-    /// From the start of the first lost write to the last acknowledgement.
+    /// The time span of the lost writes: from the start of the first lost write to the last acknowledgement.
     lost_ms: u64,
     /// Writes that the replica has although they began after a lost write was acknowledged. Any such write means a gap in
     /// replication.
     after_a_gap: usize,
-    /// From the loss to the first write that the replica acknowledged.
+    /// The time from the region's loss to the first write that the promoted replica acknowledged.
     promoted_ms: u64,
 }
 

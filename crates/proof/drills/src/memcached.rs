@@ -15,7 +15,7 @@ use crate::workload::{Ledger, Readable, Reader, Session, WriteEnd};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The store of one drill run's test writes, as keys on one Memcached node.
+/// The store of one drill execution's test writes, as keys on one Memcached node.
 #[derive(Debug, Clone)]
 pub struct MemcachedLedger {
     node: SocketAddr,
@@ -25,7 +25,8 @@ pub struct MemcachedLedger {
 }
 
 impl MemcachedLedger {
-    /// Creates a store for a drill's test writes on a Memcached node. `run` must not have been used on that node before.
+    /// Creates a store for a drill's test writes on a Memcached node. `run` identifies this execution of the drill, and must be new
+    /// on that node.
     #[must_use]
     pub fn new(node: SocketAddr, run: u32) -> MemcachedLedger {
         MemcachedLedger {

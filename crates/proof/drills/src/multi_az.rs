@@ -22,9 +22,9 @@ use story::Story;
 
 /// Interval for polling the instance.
 const POLL_EVERY: Duration = Duration::from_millis(200);
-/// Time between two attempts to read the rows back.
+/// Backoff between attempts to read the drill's test rows back.
 const READ_AGAIN: Duration = Duration::from_millis(500);
-/// How long reading the rows back is tried.
+/// How long the drill keeps retrying to read its test rows back.
 const READ_WITHIN: Duration = Duration::from_secs(120);
 
 /// The Multi-AZ drill's fault, load and timeouts. The limits end a drill that hangs; they are no verdict.
@@ -42,7 +42,7 @@ pub struct MultiAzDrill {
     pub steady_within: Duration,
     /// Longest time from the fault to an acknowledged write.
     pub resume_within: Duration,
-    /// Whether the drill ends by waiting for a standby in sync. If not, only writes must come back.
+    /// Whether the drill ends by waiting for a standby in sync. If not, it only requires that writes resume.
     pub await_standby: bool,
 }
 
@@ -191,7 +191,7 @@ async fn inject(
     })
 }
 
-/// Waits until a write that began after the fault is acknowledged, and tells what the instance does meanwhile.
+/// Waits until a write that began after the fault is acknowledged. Adds the instance's state changes to the timeline meanwhile.
 async fn await_writes(
     region: &dyn DrillRegion,
     id: &str,

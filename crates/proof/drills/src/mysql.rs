@@ -13,11 +13,11 @@ use crate::region::Boxed;
 use crate::target::DatabaseTarget;
 use crate::workload::{Ledger, Session, WriteEnd};
 
-/// Longest time until a connection is there.
+/// Timeout for connecting to the database.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for one round trip of a write. It exceeds any failover, so reaching it means that the client hangs.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Longest time until the rows are read back.
+/// Timeout for reading the drill's test rows back.
 const READ_TIMEOUT: Duration = Duration::from_secs(120);
 
 const CREATE: &str = "CREATE TABLE IF NOT EXISTS quorate_ledger (run BIGINT NOT NULL, id BIGINT NOT NULL, \
@@ -39,7 +39,8 @@ impl MysqlLedger {
         }
     }
 
-    /// Creates the drill's table if it is missing, and starts a new run in it. Rows of earlier runs are ignored.
+    /// Creates the drill's table if it is missing, and picks a new id for this execution's rows. Rows of earlier executions are
+    /// ignored.
     ///
     /// # Errors
     /// When the database cannot be reached or refuses.

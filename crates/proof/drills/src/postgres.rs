@@ -22,7 +22,7 @@ use crate::workload::{Ledger, Readable, Reader, Session, WriteEnd};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for one round trip of a write. It exceeds any failover, so reaching it means that the client hangs.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Longest time until the rows are read back.
+/// Timeout for reading the drill's test rows back.
 const READ_TIMEOUT: Duration = Duration::from_secs(120);
 
 const CREATE: &str = "CREATE TABLE IF NOT EXISTS quorate_ledger (run bigint NOT NULL, id bigint NOT NULL, \
@@ -95,7 +95,8 @@ impl PostgresLedger {
         }
     }
 
-    /// Creates the drill's table if it is missing, and starts a new run in it. Rows of earlier runs are ignored.
+    /// Creates the drill's table if it is missing, and picks a new id for this execution's rows. Rows of earlier executions are
+    /// ignored.
     ///
     /// # Errors
     /// When the database cannot be reached or refuses.

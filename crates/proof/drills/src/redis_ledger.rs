@@ -56,7 +56,7 @@ impl RedisLedger {
         Ok(found.into_values().collect())
     }
 
-    /// A connection to the server that has the key.
+    /// Connects to the Redis server that owns the key of the test writes.
     async fn open(&self, endpoint: SocketAddr) -> anyhow::Result<RedisSession> {
         let located = async {
             let mut connection = connect(&endpoint.to_string()).await?;

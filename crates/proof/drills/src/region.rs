@@ -6,14 +6,14 @@ use crate::target::{DatabaseTarget, DrillEngine};
 
 pub use quorate_base::Boxed;
 
-/// The instance that a drill runs against.
+/// The DB instance that a drill runs against.
 #[derive(Debug, Clone)]
 pub struct DrillInstance {
-    /// Its identifier.
+    /// The DB instance identifier.
     pub id: String,
     /// The instance's engine.
     pub engine: DrillEngine,
-    /// How its endpoint is reached.
+    /// The connection settings for the instance's endpoint.
     pub target: DatabaseTarget,
 }
 
@@ -28,9 +28,9 @@ pub struct InstanceState {
     pub standby_zone: Option<ZoneName>,
     /// Whether the standby may be promoted.
     pub in_sync: bool,
-    /// The epoch of the primary.
+    /// The failover epoch of the instance's current primary.
     pub epoch: u64,
-    /// Whether the primary serves at that epoch.
+    /// Whether the primary is serving clients in its current failover epoch.
     pub serving: bool,
 }
 
@@ -45,28 +45,28 @@ impl InstanceState {
 /// One event that the region reported for the instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DrillEvent {
-    /// When, by the region's wall clock.
+    /// The event's time, by the region's wall clock.
     pub at: UnixMillis,
-    /// The event's sentence.
+    /// The event's message.
     pub message: String,
 }
 
 /// A live region, as far as a drill needs it. The drill waits and decides; the region only answers.
 pub trait DrillRegion: Send + Sync {
-    /// Creates a Multi-AZ instance, or takes one that is there, and tells how it is reached. Need not wait until
-    /// it is available.
+    /// Creates a Multi-AZ instance or reuses an existing one, and returns its connection settings. Need not wait until it is
+    /// available.
     fn instance(&self) -> Boxed<'_, anyhow::Result<DrillInstance>>;
 
     /// The instance's current state.
     fn state<'a>(&'a self, id: &'a str) -> Boxed<'a, anyhow::Result<InstanceState>>;
 
-    /// The instance's events since then, oldest first.
+    /// The instance's events since the time `since`, oldest first.
     fn events<'a>(
         &'a self,
         id: &'a str,
         since: UnixMillis,
     ) -> Boxed<'a, anyhow::Result<Vec<DrillEvent>>>;
 
-    /// Removes what `instance` created; nothing when it took one that was there.
+    /// Deletes the DB instance that `instance` created. Does nothing if that method reused an existing one.
     fn clean_up<'a>(&'a self, id: &'a str) -> Boxed<'a, anyhow::Result<()>>;
 }

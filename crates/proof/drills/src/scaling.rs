@@ -18,7 +18,8 @@ use crate::verdict::{EXIT_BROKEN, EXIT_KEPT};
 const PHASES: [(usize, u32); 4] = [(3, 4), (9, 12), (12, 30), (28, 4)];
 const KILL_AT_S: usize = 14;
 
-/// The measurements of one second, which the drill's auto scaling treats as a minute.
+/// The writes and the provisioned capacity in one second of the auto scaling drill. Auto scaling is sped up to treat a second as a
+/// minute.
 #[derive(Debug, Serialize)]
 struct Second {
     writes: usize,
@@ -31,7 +32,7 @@ pub struct ScalingVerdict {
     seconds: Vec<Second>,
     acknowledged: usize,
     lost: usize,
-    /// Whether capacity rose above the highest load, and came back below it.
+    /// Whether the table's provisioned capacity rose above the highest load, and later fell below it again.
     has_followed: bool,
 }
 

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// How a database is reached.
+/// The connection settings for the database that a drill writes to.
 #[derive(Clone)]
 pub struct DatabaseTarget {
     /// Name or address of the endpoint; the server's certificate must bear it.
@@ -14,7 +14,7 @@ pub struct DatabaseTarget {
     pub database: String,
     /// The database user.
     pub user: String,
-    /// Their password.
+    /// The database user's password.
     pub password: String,
     /// The region's CA, PEM.
     pub ca_pem: String,

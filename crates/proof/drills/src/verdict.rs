@@ -34,7 +34,7 @@ pub(crate) struct FaultTimes {
     pub(crate) end_us: u64,
 }
 
-/// The verdict. Times are milliseconds since the clients started.
+/// The result of a Multi-AZ drill. Times are milliseconds since the clients started.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrillVerdict {
     /// The instance.
@@ -66,7 +66,7 @@ pub struct DrillVerdict {
 }
 
 impl DrillVerdict {
-    /// Puts a verdict together.
+    /// Builds a Multi-AZ drill's result from its clients' writes, the check of those writes, and its timeline.
     #[must_use]
     pub(crate) fn new(
         instance: &str,

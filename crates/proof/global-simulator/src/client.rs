@@ -117,7 +117,7 @@ impl Request {
         Ok(partition.get(&self.item)?.map(|item| entry_of(&item).1))
     }
 
-    /// Puts a value, or deletes. Returns the answer, and what was replaced.
+    /// Puts a value, or deletes the item. Returns the response, and the value that the write replaced.
     async fn write(&self, value: Option<u64>) -> (Answer, Option<u64>) {
         let world = &self.seat.replica.world;
         let member = self.seat.replica.id;

@@ -61,7 +61,7 @@ pub(crate) async fn strike(world: Arc<World>) {
         }
         _ => {
             seat.log.term.fetch_add(1, Ordering::Relaxed);
-            // Occasionally rebuild the next leader from a snapshot. It is kept rare because it costs real fsyncs.
+            // Occasionally rebuild the partition's next leader from a snapshot. It is kept rare because it costs real fsyncs.
             if world.mishap(20) {
                 let mut bytes = Vec::new();
                 let mark = seat
@@ -135,7 +135,7 @@ pub(crate) async fn rearrange(
                     .insert(MemberId(world.number()), member(MemberState::Creating));
             }
             _ => {
-                // A membership change may start in any region that has learned of the previous one.
+                // A change of the global table's replicas may start in any region that has learned of the previous change.
                 let agrees = |other: &Arc<Replica>| {
                     other
                         .record()

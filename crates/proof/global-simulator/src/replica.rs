@@ -1,4 +1,5 @@
-//! One region's table: its record, its partitions, and the tasks that a node would run for them.
+//! One region's simulated replica of a global table: its catalog record, its partitions, and the tasks that a node would run for
+//! them.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
@@ -81,7 +82,7 @@ impl Replica {
         let planner = self.clone();
         let planned = log.clone();
         let sender = self.clone();
-        // Both tasks ignore errors from injected faults, and resume from the partition's state, as on a real node.
+        // Both replication tasks ignore errors from injected faults, and resume from the partition's state, as on a real node.
         tokio::spawn(async move {
             while planner.exists() {
                 let word = planner.word();

@@ -1,4 +1,4 @@
-//! Runs one seed: faults under load, then a fault-free period, then the checks.
+//! Simulates a global table with one random seed: faults under load, then a fault-free period, then the checks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,11 +16,11 @@ use crate::{client, faults, streams};
 
 const FAULTS: usize = 30;
 const CLIENTS: u32 = 4;
-/// The fault-free period at the end of a run: long enough for late messages, the last membership change, and the purge of all
-/// tombstones.
+/// The fault-free period at the end of a simulation: long enough for late messages, the last membership change, and the purge of
+/// all tombstones.
 const CALM: Duration = Duration::from_secs(25);
 
-/// The result of one seed's run.
+/// The result of simulating a global table with one random seed.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Report {
     /// Whether all regions converged on the latest write of each key.
@@ -29,7 +29,7 @@ pub struct Report {
     pub order: LinearizabilityVerdict,
     /// The writes to a strongly consistent table that some region's stream lacks, repeats or reorders.
     pub streams: Vec<String>,
-    /// Work or garbage that was still left at the end.
+    /// Descriptions of unfinished replication work or unpurged tombstones at the simulation's end.
     pub unfinished: Vec<String>,
     /// Writes rejected because of a concurrent write in another region.
     pub conflicts: usize,
@@ -38,7 +38,7 @@ pub struct Report {
 }
 
 impl Report {
-    /// Whether every promise was kept.
+    /// Whether all of the global table's guarantees held.
     #[must_use]
     pub fn is_kept(&self) -> bool {
         self.convergence.is_kept()
@@ -48,7 +48,7 @@ impl Report {
     }
 }
 
-/// Runs one seed.
+/// Simulates a global table with one random seed, optionally with an injected bug.
 #[must_use]
 pub fn run(seed: u64, mode: Mode, flaw: Option<Flaw>) -> Report {
     let folder = tempfile::tempdir().expect("there is a folder for temporary files");
@@ -87,7 +87,7 @@ pub fn run(seed: u64, mode: Mode, flaw: Option<Flaw>) -> Report {
 }
 
 fn verify(world: &World, home: &Arc<Replica>) -> Report {
-    // Take the state out, to break the reference cycle between the world and its replicas.
+    // Take the state out, to break the reference cycle between the simulated world and its table replicas.
     let state = std::mem::take(&mut *world.state());
     let mut members = home
         .record()

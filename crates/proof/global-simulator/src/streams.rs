@@ -10,7 +10,7 @@ use crate::client::entry_of;
 use crate::replica::Replica;
 use crate::seat::Seat;
 
-/// The values that each key had, as one region's stream tells.
+/// The sequence of values of each key, according to one region's change stream.
 type Stream = BTreeMap<String, Vec<u64>>;
 
 /// Enables the change stream on a table's first partition.
@@ -57,7 +57,7 @@ pub(crate) fn check(replica: &Replica, agreed: &[Write]) -> Vec<String> {
         let [place] = places.collect::<Vec<_>>()[..] else {
             return true;
         };
-        // Check the predecessor only if it was written in strong mode. Earlier items arrived by backfill.
+        // Check the replaced value only if it was written in strongly consistent mode. Earlier items arrived by backfill.
         let is_agreed = |value: &u64| agreed.iter().any(|other| other.value == Some(*value));
         let before = place.checked_sub(1).map(|at| values[at]);
         write

@@ -40,7 +40,7 @@ pub enum Flaw {
     ReadAtHome,
     /// Injected bug: a Paxos proposal is accepted without checking the version that it is based on.
     BaseIgnored,
-    /// Some regions neither number nor relay writes, as before their upgrade.
+    /// Some regions behave as an older release does: they neither give writes sequence numbers nor relay them.
     WritesUnnumbered,
 }
 
@@ -52,7 +52,7 @@ pub(crate) struct State {
     pub(crate) down: BTreeSet<MemberId>,
     /// Replicas that were removed from the table but keep running. Their acknowledged writes may be lost.
     pub(crate) given_up: BTreeSet<MemberId>,
-    /// Whether faults and clients have ended.
+    /// Whether the simulation has stopped its faults and its clients.
     pub(crate) is_calm: bool,
     pub(crate) writes: Vec<(MemberId, Write)>,
     /// The acknowledged writes that a quorum of two regions agreed on, in strongly consistent mode.
@@ -156,7 +156,7 @@ impl World {
                 if world.arrives(from, to).await {
                     let answer = work().await;
                     if world.arrives(to, from).await {
-                        // The caller may have given up.
+                        // Ignore a send error: the RPC's caller may have timed out.
                         let _ = tell.send(answer);
                     }
                 }

@@ -1,4 +1,5 @@
-//! Many seeds keep every promise, and each flaw is caught. `make simulate-global SEEDS=1 FROM=7` runs one seed again.
+//! Tests that the global table's guarantees hold for many random seeds, and that each injected bug is caught.
+//! `make simulate-global SEEDS=1 FROM=7` repeats one seed.
 
 use quorate_global_simulator::{Flaw, Mode, Report, run};
 

@@ -7,15 +7,15 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// How many offending reads a verdict names.
+/// Maximum violating reads that the check's result lists.
 const NAMED_MAX: usize = 20;
 
-/// All accounts, as one snapshot read showed them.
+/// All accounts of the bank transfer workload, as one snapshot read showed them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotRead {
-    /// When it was begun, in microseconds since the workload began.
+    /// When the read began, in microseconds since the workload began.
     pub start_us: u64,
-    /// When its answer was there.
+    /// When the read's response arrived.
     pub end_us: u64,
     /// The balance of each account found.
     pub balances: BTreeMap<String, i64>,
@@ -30,12 +30,12 @@ pub struct BankVerdict {
     pub torn: u64,
     /// Reads with a missing or an unknown account.
     pub incomplete: u64,
-    /// The first reads that break the promise, at most twenty.
+    /// The first reads that violate snapshot consistency, at most twenty.
     pub offenders: Vec<SnapshotRead>,
 }
 
 impl BankVerdict {
-    /// Whether the promise was kept.
+    /// Whether every snapshot read was consistent.
     #[must_use]
     pub fn is_kept(&self) -> bool {
         self.torn + self.incomplete == 0

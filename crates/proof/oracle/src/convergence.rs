@@ -22,9 +22,9 @@ pub struct Write {
     pub value: Option<u64>,
     /// The previous value that the write replaced, if its response included it.
     pub replaced: Option<u64>,
-    /// When it began.
+    /// When the write began.
     pub start_us: u64,
-    /// When it was acknowledged; none if nobody knows what became of it.
+    /// When the write was acknowledged; none if its outcome is unknown.
     pub end_us: Option<u64>,
 }
 
@@ -59,7 +59,7 @@ pub struct ConvergenceVerdict {
 }
 
 impl ConvergenceVerdict {
-    /// Whether the promise was kept.
+    /// Whether all regions converged on each key's latest write.
     #[must_use]
     pub fn is_kept(&self) -> bool {
         self.differing.is_empty() && self.outdated.is_empty()

@@ -19,11 +19,11 @@ use crate::WriteId;
 /// One acknowledged write.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Acknowledgement {
-    /// The node whose engine acknowledged.
+    /// The node whose database engine acknowledged the write.
     pub node: String,
-    /// The epoch at which that engine led.
+    /// The failover epoch in which the acknowledging engine was the primary.
     pub epoch: u64,
-    /// The place of the acknowledgement in the operation history, or its time.
+    /// The acknowledgement's position in the order of events, or its time.
     pub at: u64,
     /// The acknowledged write.
     pub write: WriteId,
@@ -34,11 +34,11 @@ pub struct Acknowledgement {
 pub struct Beginning {
     /// The epoch.
     pub epoch: u64,
-    /// The node that leads at it.
+    /// The node that is the primary in this epoch.
     pub node: String,
-    /// When it began, as `Acknowledgement::at`.
+    /// When the primary began to accept writes, in the same unit as `Acknowledgement::at`.
     pub at: u64,
-    /// Every write that its engine had when it began to take writes.
+    /// Every write that the primary's database held when it began to accept writes.
     pub holds: BTreeSet<WriteId>,
 }
 
@@ -54,7 +54,7 @@ pub struct FencingHistory {
 /// A violation of epoch fencing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FencingBreach {
-    /// Two nodes acknowledged in one epoch.
+    /// Two nodes acknowledged writes in the same failover epoch.
     TwoPrimaries {
         /// The epoch.
         epoch: u64,
@@ -67,7 +67,7 @@ pub enum FencingBreach {
         write: WriteId,
         /// The epoch at which the write was acknowledged.
         acknowledged_at: u64,
-        /// The later epoch.
+        /// The later epoch, whose primary lacks the write.
         missing_at: u64,
         /// The later epoch's primary.
         node: String,

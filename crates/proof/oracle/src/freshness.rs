@@ -7,7 +7,7 @@ use crate::WriteId;
 /// An acknowledged write that a reader asked for right after its acknowledgement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sighting {
-    /// Which write.
+    /// The id of the sampled write.
     pub id: WriteId,
     /// The write's visibility lag; none if the first read found it. Otherwise it is the time from the acknowledgement to the read
     /// that found it, or to the last one that missed it.
@@ -23,7 +23,7 @@ pub struct FreshnessVerdict {
     pub stale: u64,
     /// The 99th percentile of the writes' visibility lag, by nearest rank. A write that the first read found has no lag.
     pub lag_p99_us: u64,
-    /// The longest lag.
+    /// The longest time from a write's acknowledgement until a read found it.
     pub lag_max_us: u64,
 }
 

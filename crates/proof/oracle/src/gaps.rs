@@ -14,7 +14,7 @@ pub struct Gap {
 }
 
 impl Gap {
-    /// How long it lasted.
+    /// The length of the period without an acknowledged write.
     #[must_use]
     pub fn length_us(&self) -> u64 {
         self.to_us - self.from_us

@@ -10,16 +10,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::WriteId;
 
-/// How many offending writes a verdict names.
+/// Maximum violating writes that the check's result lists.
 const NAMED_MAX: usize = 20;
 
 /// A write's outcome, as its client saw it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// The server said that it is committed.
+    /// The server reported the write as committed.
     Acknowledged,
-    /// It cannot have been committed: the server refused it, or it was never asked to commit.
+    /// The write cannot have committed: the server refused it, or was never asked to commit it.
     Failed,
     /// The server was asked to commit, and no answer came.
     Unknown,
@@ -28,11 +28,11 @@ pub enum Outcome {
 /// One attempted write of a test client, with its outcome and its times on one monotonic clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
-    /// Which write.
+    /// The id of the attempted write.
     pub id: WriteId,
-    /// When it was begun, in microseconds since the workload began.
+    /// When the write began, in microseconds since the workload began.
     pub start_us: u64,
-    /// When its outcome was known.
+    /// When the write's outcome was known.
     pub end_us: u64,
     /// The outcome that the client saw.
     pub outcome: Outcome,
@@ -64,12 +64,12 @@ pub struct LedgerVerdict {
     pub unknown_present: u64,
     /// The number of writes of unknown outcome that are absent.
     pub unknown_absent: u64,
-    /// The first writes that break the promise, at most twenty.
+    /// The first writes that violate a guarantee, such as lost or duplicated ones; at most twenty.
     pub offenders: Vec<WriteId>,
 }
 
 impl LedgerVerdict {
-    /// Whether the promise was kept.
+    /// Whether every acknowledged write is present exactly once, and no failed or unattempted write is present.
     #[must_use]
     pub fn is_kept(&self) -> bool {
         self.lost + self.repeated + self.unexplained + self.failed_but_present == 0

@@ -17,7 +17,7 @@ const STEPS_MAX: usize = 20_000_000;
 pub enum Action {
     /// Write the value.
     Put(u64),
-    /// Write the value if what is there is `expected`; none for nothing.
+    /// Writes the value only if the key currently has the value `expected`; none means that the key is absent.
     CompareAndSet {
         /// The value that the key must have.
         expected: Option<u64>,
@@ -41,26 +41,26 @@ impl Action {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Answer {
-    /// It was written.
+    /// The write succeeded.
     Done,
     /// The current value: the answer to a read, or to a compare-and-set that was refused because of it.
     Found(Option<u64>),
-    /// It was surely not done.
+    /// The operation definitely had no effect.
     Failed,
     /// The outcome is unknown: the operation may have taken effect, or may still do so at any later time.
     Unknown,
 }
 
-/// One operation on one key, with times on one monotonic clock.
+/// One client operation on one key, with its times on one monotonic clock.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
     /// The key.
     pub key: String,
     /// The client that issued the operation.
     pub client: u32,
-    /// When it was begun, in microseconds since the workload began.
+    /// When the operation began, in microseconds since the workload began.
     pub start_us: u64,
-    /// When the answer was there.
+    /// When the operation's response arrived.
     pub end_us: u64,
     /// The requested operation.
     pub action: Action,
@@ -75,7 +75,7 @@ pub struct LinearizabilityVerdict {
     pub operations: u64,
     /// For each key that is not linearizable, the operation at which the search got stuck.
     pub violations: Vec<Operation>,
-    /// Keys for which the search was given up, or in which two operations write one value.
+    /// Keys whose linearizability is undecided: the search hit its limit, or two operations wrote the same value.
     pub undecided: Vec<String>,
 }
 
@@ -179,7 +179,7 @@ fn see_through_unknown(operations: &[&Operation], seen: &mut HashMap<u64, u64>) 
     }
 }
 
-/// The value that an operation shows to have been there.
+/// The value that an operation's response proves the key to have had.
 fn observed(operation: &Operation) -> Option<u64> {
     match (operation.action, operation.answer) {
         (_, Answer::Found(found)) => found,
@@ -204,7 +204,8 @@ fn step(operation: &Operation, from: usize, seen: &HashMap<u64, u64>) -> Option<
     };
     Some(Step {
         start_us: operation.start_us,
-        // If the value was seen before its write began, the search below finds no order.
+        // Never end an operation before it starts. If its value was read before the write began, the linearizability search then
+        // finds no order.
         end_us: end_us.max(operation.start_us),
         effect,
         from,

@@ -9,16 +9,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::WriteId;
 
-/// The state at the time when a promotion was decided or carried out.
+/// The cluster's state when a standby's promotion was decided or carried out.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Promotion {
     /// The time of the promotion.
     pub at: u64,
-    /// The epoch that it begins.
+    /// The failover epoch that the promotion begins.
     pub epoch: u64,
     /// The promoted node.
     pub node: String,
-    /// Whether the catalog called it in sync.
+    /// Whether the cluster catalog recorded the promoted standby as in sync.
     pub in_sync: bool,
     /// Every write acknowledged so far, by anybody.
     pub acknowledged: BTreeSet<WriteId>,
@@ -29,9 +29,9 @@ pub struct Promotion {
 /// The reason why a standby's promotion was unsafe.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PromotionBreach {
-    /// The catalog did not call the member in sync.
+    /// The cluster catalog did not record the promoted standby as in sync.
     NotInSync,
-    /// The member lacks acknowledged writes: how many, and the first.
+    /// The promoted standby lacks acknowledged writes.
     Lacks {
         /// The number of missing writes.
         count: usize,

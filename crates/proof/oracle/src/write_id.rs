@@ -1,10 +1,10 @@
-//! The name of one attempted write.
+//! The unique id of one attempted test write.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// Bits of the number within a client's own sequence.
+/// The bits of a write id that hold the write's sequence number within its client.
 const NUMBER_BITS: u32 = 40;
 
 /// The unique id of one attempted write: the client's number, and the write's number within that client. It fits an SQL `bigint`,
@@ -29,7 +29,7 @@ impl WriteId {
         self.0 >> NUMBER_BITS
     }
 
-    /// Its number in the client's sequence.
+    /// The write's sequence number within its client.
     #[must_use]
     pub fn number(self) -> u64 {
         self.0 & ((1 << NUMBER_BITS) - 1)

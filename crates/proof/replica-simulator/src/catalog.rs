@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_dynamo_lang::{KeySchema, ScalarType};
 use quorate_dynamo_store::{HashRange, PartitionKind, PartitionSpec, SplitPlan, TableKey};
 
-/// A partition's record.
+/// A partition's record in the simulated catalog: its hash range and the nodes of its replicas.
 #[derive(Debug, Clone)]
 pub(crate) struct Placement {
     pub(crate) range: HashRange,
@@ -14,20 +14,20 @@ pub(crate) struct Placement {
     pub(crate) voters: BTreeSet<usize>,
     /// The nodes that hold a replica: the current voters, and any node that is being added.
     pub(crate) placed: BTreeSet<usize>,
-    /// Nodes that were voters and are not any more: their votes and logs are gone.
+    /// Nodes that were removed as the partition's Raft voters. Their votes and logs are gone.
     pub(crate) removed: BTreeSet<usize>,
     /// The nodes that have held a replica since the partition was created.
     pub(crate) founders: BTreeSet<usize>,
     pub(crate) first_voters: BTreeSet<usize>,
     pub(crate) preferred: usize,
     pub(crate) split_off: Option<u64>,
-    /// A split that is decided and not done everywhere.
+    /// A split of the partition that is decided, but not yet done on all replicas.
     pub(crate) splitting: Option<(SplitPlan, u64)>,
-    /// A change of voters is under way.
+    /// Whether a change of the partition's Raft voters is in progress.
     pub(crate) changing: bool,
 }
 
-/// All records.
+/// The simulated catalog: the records of all partitions.
 #[derive(Debug, Default)]
 pub(crate) struct Catalog {
     pub(crate) partitions: BTreeMap<u64, Placement>,

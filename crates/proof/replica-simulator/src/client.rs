@@ -206,7 +206,7 @@ impl Outside {
         self.tried(key, ask, false, rng).await
     }
 
-    /// One client, until it is told to stop.
+    /// Runs one simulated client until it is told to stop.
     pub(crate) async fn run_client(self, client: u32, seed: u64) {
         self.history().at_work += 1;
         let mut rng = ChaCha8Rng::seed_from_u64(seed ^ (u64::from(client) << 32));

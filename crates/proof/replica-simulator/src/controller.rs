@@ -11,11 +11,12 @@ use crate::site::{Ask, Said};
 
 /// The most partitions that the simulated table is split into.
 const PARTITIONS_MAX: usize = 4;
-/// Pause between two tries of a step.
+/// Pause between two attempts at a step of a partition split or a change of voters.
 const PAUSE: Duration = Duration::from_millis(150);
 
 impl Outside {
-    /// Splits partitions and changes voters, until it is told to stop; what was begun goes on to its end.
+    /// Keeps splitting partitions and changing their Raft voters until it is told to stop. Operations in progress are still
+    /// completed.
     pub(crate) async fn control(self, nodes: usize, seed: u64) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed ^ 0x4354_524C);
         loop {
@@ -64,7 +65,7 @@ impl Outside {
         let (_, Tried::Said(Said::Plan(Some((at, right_items, right_bytes))))) = asked.await else {
             return;
         };
-        // Another change may have begun meanwhile.
+        // Check again: another split or change of voters may have begun on the partition meanwhile.
         if !self.is_free(number) {
             return;
         }

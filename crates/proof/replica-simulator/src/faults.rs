@@ -120,7 +120,7 @@ impl World {
         self.next_fault_us = self.next_fault_us.max(at_us + 2_500_000);
     }
 
-    /// Simulates a background flush of a store's current state.
+    /// Simulates a background flush of a node's item store to disk.
     fn flush(&mut self, node: usize) {
         if let Some(life) = &self.nodes[node].life
             && let Err(e) = life.site.items.flush()

@@ -20,7 +20,7 @@ use crate::stage::Stage;
 /// A node's on-disk item store; it outlives the node's processes.
 pub(crate) struct ItemsDisk {
     folder: PathBuf,
-    /// The newest flushed state.
+    /// The item store's most recently flushed state, which survives a simulated crash.
     image: Mutex<Option<Image>>,
     copies: Mutex<u64>,
     lies: bool,
@@ -100,7 +100,7 @@ impl ItemsDisk {
     }
 }
 
-/// The store of one incarnation of a node.
+/// The item store of a simulated node, from one start to its next crash.
 pub(crate) struct Items {
     pub(crate) store: Store,
     folder: PathBuf,
@@ -110,7 +110,7 @@ pub(crate) struct Items {
 
 impl Drop for Items {
     fn drop(&mut self) {
-        // No later incarnation reads this folder. If its removal fails, it goes with the simulation's folder.
+        // No restart of the node reads this folder. If its removal fails, it is removed with the simulation's folder.
         let _ = fs::remove_dir_all(&self.folder);
     }
 }

@@ -1,4 +1,4 @@
-//! The invariant violations that a run is checked for.
+//! The invariant violations that the simulation checks for.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ pub enum Breach {
     TwoLeases {
         /// The partition.
         partition: u64,
-        /// Their nodes.
+        /// The nodes of the two replicas that hold the lease.
         nodes: (usize, usize),
     },
     /// Two replicas of a partition applied different commands at the same position.
@@ -46,7 +46,7 @@ pub enum Breach {
     Unequal {
         /// The partition.
         partition: u64,
-        /// Two nodes that differ.
+        /// Two nodes whose replicas of the partition differ.
         nodes: (usize, usize),
     },
     /// The system makes no progress, although no fault is active.
@@ -96,8 +96,8 @@ impl Observed {
         })
     }
 
-    /// A replica takes itself for the leader of a term. Openraft orders leaderships by term and voter, so two voters may
-    /// lead in one term, one after the other.
+    /// Records that a replica considers itself the leader of a term. Openraft orders leaderships by term and voter, so two voters
+    /// may lead in one term, one after the other.
     pub(crate) fn leads(&mut self, partition: u64, term: u64, node: usize) {
         self.leaderships.insert((partition, term, node));
     }

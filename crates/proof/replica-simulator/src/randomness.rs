@@ -47,7 +47,7 @@ fn fill(bytes: &mut [u8]) -> std::io::Result<()> {
 )]
 #[unsafe(no_mangle)]
 extern "C" fn getrandom(to: *mut u8, length: usize, _flags: u32) -> isize {
-    // The caller owns `length` bytes from `to` on, as getrandom(2) asks of it.
+    // SAFETY: the caller owns `length` bytes from `to` on, as getrandom(2) requires.
     let bytes = unsafe { std::slice::from_raw_parts_mut(to, length) };
     match fill(bytes) {
         Ok(()) => isize::try_from(length).unwrap_or(isize::MAX),

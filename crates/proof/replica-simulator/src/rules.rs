@@ -1,4 +1,4 @@
-//! The rules that hosts and their hardware obey, each with a switch that breaks it.
+//! Switches that inject bugs into the simulated hosts and their hardware.
 
 /// Switches that each break one safety assumption of the simulation, to show that the checkers notice. All are off by default.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

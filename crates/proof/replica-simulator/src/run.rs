@@ -15,7 +15,7 @@ const RECOVERY_US: u64 = 60_000_000;
 /// The result of simulating one seed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ran {
-    /// Broken promises; none when all were kept.
+    /// The violated guarantees; empty if all held.
     pub breaches: Vec<Breach>,
     /// A hash of every message and logged event.
     pub hash: u64,
@@ -25,19 +25,20 @@ pub struct Ran {
     pub operations: u64,
     /// The number of distinct leaderships seen, over all partitions.
     pub leaderships: u64,
-    /// Snapshots that were loaded.
+    /// The number of Raft snapshots that replicas installed.
     pub snapshots: u64,
-    /// Partitions at the end.
+    /// The number of partitions at the simulation's end.
     pub partitions: u64,
-    /// The number of network messages in the run.
+    /// The number of network messages in the simulation.
     pub messages: u64,
     /// The time from the end of the faults until the simulated replicas had converged.
     pub recovered_ms: u64,
-    /// The run's event log.
+    /// The simulation's event log.
     pub story: Vec<String>,
 }
 
-/// Runs the world of a seed. The same seed and rules give the same run, in a process that has run nothing else.
+/// Runs the simulation with one random seed. The same seed and rules give the same execution, in a process that has run nothing
+/// else.
 ///
 /// # Errors
 /// When a folder or a thread cannot be made.
@@ -74,7 +75,7 @@ fn run(seed: u64, rules: Rules) -> io::Result<Ran> {
             world.stage.scene().breach(Breach::Stuck(state));
             break;
         }
-        // The full check is too costly to run at every step.
+        // Advance several time steps at once: checking whether the replicas have converged is too costly to do at every step.
         for _ in 0..20 {
             world.step()?;
         }

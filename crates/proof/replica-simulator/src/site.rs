@@ -1,4 +1,4 @@
-//! One incarnation of a node: its host, its store, the replicas that run on it.
+//! A simulated node from one start to its next crash: its Raft host, its item store, and the replicas that run on it.
 
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
@@ -38,7 +38,7 @@ pub(crate) enum Ask {
     Elect(u64),
 }
 
-/// A node's response.
+/// A simulated node's response to a client or the controller.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Said {
     Item(Option<Item>),
@@ -211,7 +211,7 @@ impl Site {
                 range.last = placement.began_with_last;
                 match self.items.store.create(id, spec(range)) {
                     Ok(partition) => partition,
-                    // Another partition here is about to give the range up.
+                    // Retry later: another partition on this node still has the hash range, and is about to give it up.
                     Err(quorate_dynamo_store::StoreError::Overlap) => return Ok(()),
                     Err(e) => return Err(e.to_string()),
                 }

@@ -18,14 +18,14 @@ use crate::observe::Breach;
 pub(crate) const OUTSIDE: usize = 99;
 /// The RPC method for requests from the simulated clients and controller.
 pub(crate) const ASK: &str = "simulated.ask";
-/// Maximum lines kept in a run's event log.
+/// Maximum lines kept in a simulation's event log.
 const STORY_LINES_MAX: usize = 20_000;
 
 pub(crate) type Called = Result<Vec<u8>, CallError>;
-/// The channel to a waiting caller. The first response takes it.
+/// The channel for an RPC's response. The first response consumes it, so duplicates are dropped.
 pub(crate) type Reply = Arc<Mutex<Option<oneshot::Sender<Called>>>>;
 
-/// A message on its way.
+/// A message in flight on the simulated network.
 #[derive(Clone)]
 pub(crate) enum Message {
     Question {
@@ -77,7 +77,7 @@ pub(crate) struct Scene {
     pub(crate) cut: BTreeMap<(usize, usize), u32>,
     pub(crate) breaches: Vec<Breach>,
     pub(crate) story: Vec<String>,
-    /// Nodes whose host has stopped by itself, and in which incarnation.
+    /// The nodes whose Raft host has stopped by itself, each with the node's incarnation at that time.
     pub(crate) stopped: BTreeSet<(usize, u32)>,
     pub(crate) messages: u64,
     hash: u64,
@@ -90,7 +90,7 @@ pub(crate) struct Scene {
 
 impl Scene {
     fn digest(&mut self, line: &str) {
-        // FNV-1a is enough: the hash only tells runs apart, and needs no cryptographic strength.
+        // FNV-1a is enough: the hash only tells simulations apart, and needs no cryptographic strength.
         for byte in line.as_bytes() {
             self.hash = (self.hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01B3);
         }
@@ -113,7 +113,7 @@ impl Scene {
         }
     }
 
-    /// Adds a minor event to the run's hash, without keeping it in the event log.
+    /// Adds a minor event to the simulation's determinism hash, without keeping it in the event log.
     fn detail(&mut self, line: &str) {
         let line = format!("{} {line}", self.now_us);
         self.digest(&line);
@@ -230,7 +230,7 @@ pub(crate) fn node_id(index: usize) -> NodeId {
     region.zone(letter).node(1)
 }
 
-/// A node as a voter.
+/// A simulated node's identity and address as a Raft voter.
 pub(crate) fn voter(index: usize) -> Voter {
     let port = 7_000 + u16::try_from(index).expect("few nodes");
     Voter {
@@ -239,7 +239,7 @@ pub(crate) fn voter(index: usize) -> Voter {
     }
 }
 
-/// The shared part of a world. Cheap to clone.
+/// A handle on the simulation's shared state: time, event log and network. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Stage {
     scene: Arc<Mutex<Scene>>,

@@ -53,7 +53,7 @@ impl World {
         })
     }
 
-    /// Describes the world's state, to diagnose a stuck run.
+    /// Describes the simulated nodes' state, to diagnose a stuck simulation.
     pub(crate) fn state(&self) -> String {
         let mut text = format!("{} clients at work", self.outside.history().at_work);
         for (number, placement) in self.placements() {
@@ -76,7 +76,7 @@ impl World {
         text
     }
 
-    /// Checks everything that was recorded.
+    /// Runs the final checks on the simulation's recorded operations and its replicas.
     pub(crate) fn verify(&mut self) {
         let verdict = check_linearizability(&self.outside.history().operations);
         let mut breaches: Vec<Breach> = verdict

@@ -1,4 +1,4 @@
-//! A world: nodes in one thread, each with a clock of its own, time in small steps.
+//! The simulated world: all nodes run in one thread, each with its own clock, and time advances in small steps.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -96,7 +96,7 @@ pub(crate) struct Life {
     pub(crate) site: Arc<Site>,
 }
 
-/// A node and what outlives its processes.
+/// A simulated node, with the disks and other state that survive its crashes.
 pub(crate) struct Node {
     pub(crate) disk: Arc<SimulatedDisk>,
     items: Arc<ItemsDisk>,
@@ -119,7 +119,7 @@ pub(crate) struct World {
     pub(crate) people: Clocked,
     pub(crate) catalog: Arc<Mutex<Catalog>>,
     pub(crate) observed: Arc<Mutex<Observed>>,
-    /// The active network cuts: when each ends, and its two nodes.
+    /// The active network partitions, each with its end time and the two nodes that it separates.
     pub(crate) cuts: Vec<(u64, usize, usize)>,
     pub(crate) next_fault_us: u64,
     pub(crate) weather_until_us: u64,
@@ -353,7 +353,7 @@ impl World {
                 Message::Answer { answer, reply, .. } => {
                     let waiting = reply.lock().expect("no holder panics").take();
                     if let Some(waiting) = waiting {
-                        // The caller may have stopped waiting.
+                        // Ignore a send error: the RPC's caller may have stopped waiting.
                         let _ = waiting.send(answer);
                     }
                 }

@@ -65,7 +65,7 @@ fn one_seed() {
 struct RunSummary {
     seed: u64,
     kept: bool,
-    /// A one-line summary of the run.
+    /// A one-line summary of the simulation.
     ran: String,
     breaches: Vec<String>,
     all: String,
@@ -110,7 +110,7 @@ fn end((seed, child): (u64, Child)) -> RunSummary {
     }
 }
 
-/// Runs seeds a few at a time, until one's result meets the stop condition.
+/// Simulates random seeds a few at a time, until one's result meets the stop condition.
 fn run_seeds(
     seeds: impl Iterator<Item = u64>,
     broken: &str,

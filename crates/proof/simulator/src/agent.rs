@@ -19,7 +19,7 @@ use crate::world::{Event, World};
 /// The agent's polling interval, as in `rds::agent`.
 const POLL_EVERY_MS: u64 = 500;
 const STANDBY_LOSS_MS: u64 = 1_500;
-/// Lag that counts as caught up, in writes.
+/// The replication lag, in writes, up to which a standby counts as caught up.
 const CAUGHT_UP_WRITES: usize = 40;
 
 impl World {
@@ -44,7 +44,7 @@ impl World {
         }
     }
 
-    /// One poll of the agent, which queues its next effects.
+    /// Runs one poll of a node's agent, which queues the agent's next actions.
     pub(crate) fn poll(&mut self, node: usize) {
         if self.nodes[node].agent.busy || !self.nodes[node].up {
             return;
@@ -98,7 +98,7 @@ impl World {
         agent.seen_flushed = None;
     }
 
-    /// The upstream's epoch and node, when it can be followed.
+    /// The node and epoch of the primary that a standby should replicate from, if it is available.
     fn upstream(database: &Database) -> Option<(usize, UpstreamFacts)> {
         let topology = &database.topology;
         let address = topology
@@ -382,14 +382,15 @@ impl World {
             return Vec::new();
         };
         let mut effects = self.copy_afresh(from, facts.lineage.epoch.0);
-        // Check again before stopping the engine: it keeps running during the copy, and may have resumed replication.
+        // Check again before stopping the database engine: it keeps running while its data is copied afresh, and may have resumed
+        // replication.
         let made = effects.iter().position(|e| *e == Effect::StopEngine);
         effects.insert(made.unwrap_or_default(), Effect::CheckSilent);
         effects
     }
 }
 
-/// Identifies the simulated database's replication history (its lineage) at an epoch.
+/// The lineage of the simulated database at an epoch: the identifier of the replication history that a copy of its data continues.
 fn own(epoch: Epoch) -> Lineage {
     Lineage {
         resource_id: ID.to_owned(),

@@ -12,7 +12,7 @@ use crate::world::{Event, Proposal, World};
 /// How long voters wait for a silent leader before they elect another.
 const ELECTION_TIMEOUT_MS: u64 = 500;
 
-/// The catalog's committed state and its leadership.
+/// The simulated catalog's committed state, and its Raft leader.
 #[derive(Debug, Default)]
 pub(crate) struct Region {
     pub(crate) store: Store,
@@ -30,14 +30,14 @@ impl World {
         self.apply(&txn);
     }
 
-    /// Whether a voter runs and reaches another that does.
+    /// Whether this Raft voter is running, and can reach another running voter.
     pub(crate) fn has_quorum(&self, node: usize) -> bool {
         self.nodes[node].runs()
             && (0..NODES)
                 .any(|other| other != node && self.nodes[other].runs() && self.linked(node, other))
     }
 
-    /// The leader, when it can commit.
+    /// The catalog's Raft leader, if it has a quorum to commit with.
     pub(crate) fn leader(&self) -> Option<usize> {
         self.region.leader.filter(|leader| self.has_quorum(*leader))
     }
@@ -77,7 +77,7 @@ impl World {
                 self.elect(node);
             }
         }
-        // A deposed leader learns of it when it hears of the other.
+        // A deposed Raft leader steps down once it can reach the new leader.
         for node in 0..NODES {
             let deposed = self.nodes[node]
                 .leading
@@ -93,7 +93,7 @@ impl World {
         }
     }
 
-    /// An instant of a node's clock, for the session table.
+    /// Converts a time on a simulated node's clock to an `Instant`, which the table of node leases requires.
     pub(crate) fn instant(&self, at: Local) -> Instant {
         self.observed.origin + std::time::Duration::from_millis(at.0)
     }

@@ -10,16 +10,17 @@ use crate::effects::{Effect, PATIENCE_MS};
 use crate::record::{Database, database, node_id};
 use crate::world::{Event, Proposal, World};
 
-/// How often a change is tried again when another writer came first.
+/// Maximum attempts at a compare-and-set of the catalog record, when other writers keep coming first.
 const CHANGE_ATTEMPTS_MAX: u32 = 16;
-/// A change that an agent makes to the record, conditional on what it read.
+/// A node's update of the database's catalog record, conditional on the version that it read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Change {
     State(MemberState),
     Address,
     /// Rewrites the catalog record unchanged, so that every pending compare-and-set on an older revision fails.
     Claim,
-    /// Gives a standby a new incarnation, unless it is currently promotable.
+    /// Gives a standby a new incarnation number, which marks its data as a new copy. Does nothing if the standby is currently
+    /// promotable.
     Anew,
     RolledBack,
     Serving(u64),
@@ -30,7 +31,7 @@ pub(crate) enum Change {
 }
 
 impl World {
-    /// Handles the reply to a read barrier, by proposing the agent's change on the state that was read.
+    /// Handles the reply to a linearizable catalog read, by proposing the node's pending update on the state that was read.
     pub(crate) fn newest(&mut self, node: usize, turn: u64, store: Store) {
         if self.nodes[node].agent.turn != turn {
             return;
@@ -81,7 +82,7 @@ impl World {
         self.nodes[node].agent.turn
     }
 
-    /// Completes the agent's current effect, and schedules the next one.
+    /// Completes the current atomic action of a node's agent, and schedules the next one.
     fn proceed(&mut self, node: usize) {
         let turn = self.next_turn(node);
         if self.nodes[node].agent.queue.pop_front() == Some(Effect::Change(Change::RolledBack)) {
@@ -107,7 +108,7 @@ impl World {
     }
 }
 
-/// The record after a change.
+/// The database's catalog record after applying a node's update to it.
 fn changed(stored: &Stored<Database>, node: usize, change: Change, now: UnixMillis) -> Database {
     let mut record = stored.record.clone();
     let topology = &mut record.topology;

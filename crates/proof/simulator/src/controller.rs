@@ -13,7 +13,7 @@ use crate::world::{Event, Proposal, World};
 
 /// Interval between the controller's polls.
 const POLL_EVERY_MS: u64 = 200;
-/// How long a standby's zone may stay away before another zone gets the standby.
+/// How long a standby's zone may be unreachable before the standby is recreated in another zone.
 const REPLACE_AFTER_MS: u64 = 6_000;
 /// Timeout for committing a controller's decision to the catalog.
 const COMMIT_TIMEOUT_MS: u64 = 1_500;
@@ -92,7 +92,8 @@ impl World {
         let decision = decide_failover(&FailoverFacts {
             topology: &seen,
             desired: Desired::Running,
-            // A failover order that names the second standby waits until that one has become the synchronous standby.
+            // A requested failover to a Multi-AZ cluster's asynchronous standby waits until that has become the synchronous
+            // standby.
             order: database.order.as_ref().filter(|_| !database.names_second),
             primary_alive: is_alive(seen.primary.as_ref()?),
             standby_alive: seen.standby().is_some_and(|(node, _)| is_alive(node)),

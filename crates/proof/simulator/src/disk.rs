@@ -3,7 +3,7 @@
 //! Timelines are numbered as PostgreSQL numbers them without an archive: the parent's number and one. So two copies
 //! that were promoted from the same parent carry the same number, and the tools see no difference between them.
 
-/// A copy's log: the writes in order, and the timelines that they were written on.
+/// One database copy's simulated WAL: the writes in order, and the timelines that they were written on.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Data {
     pub(crate) log: Vec<u64>,
@@ -36,7 +36,7 @@ impl Disk {
         !self.half_rewound && self.data.as_ref().is_some_and(has_writes)
     }
 
-    /// Removes the data; the marker stays, as `MemberPaths::remove_data` leaves it.
+    /// Removes the database's data but keeps its marker file, as `MemberPaths::remove_data` does.
     pub(crate) fn remove_data(&mut self) {
         self.data = None;
         self.half_rewound = false;
@@ -60,7 +60,7 @@ impl Data {
         self.history.push((self.timeline() + 1, self.log.len()));
     }
 
-    /// Where a timeline of this copy ends; none when the copy never was on it.
+    /// The log position at which a timeline ends in this database copy; none if the copy never was on that timeline.
     fn end_of(&self, timeline: u32) -> Option<usize> {
         let at = self
             .history
@@ -73,8 +73,8 @@ impl Data {
         )
     }
 
-    /// Whether a follower with that data can stream from this copy: its timeline is in our history, and it is not past our fork
-    /// from it.
+    /// Whether a replica with the data `follower` can stream from this copy. Its timeline must be an ancestor of this copy's or the
+    /// same, and it must not be past the fork.
     pub(crate) fn can_feed(&self, follower: &Data) -> bool {
         self.end_of(follower.timeline())
             .is_some_and(|end| follower.log.len() <= end)

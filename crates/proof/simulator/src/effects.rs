@@ -13,17 +13,17 @@ use crate::observe::Breach;
 use crate::record::{database, node_id};
 use crate::world::{Event, World};
 
-/// How long the agent waits for its engine in one effect.
+/// How long a node's agent waits for its database engine in one action, such as enabling synchronous replication.
 const BARRIER_TIMEOUT_MS: u64 = 10_000;
 /// How long the agent waits for the catalog.
 pub(crate) const PATIENCE_MS: u64 = 2_000;
-/// Pause after an effect that failed.
+/// Pause before a node's agent retries after a failed action.
 const RETRY_MS: u64 = 200;
 
 /// One atomic action of an agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// The agent does nothing for so long, as when its disk is slow.
+    /// The node's agent stalls for this many milliseconds, as when its disk is slow.
     HeldUp(u64),
     /// Refreshes the agent's catalog view to the latest committed state.
     Newest,
@@ -36,11 +36,11 @@ pub(crate) enum Effect {
     RemoveData,
     /// Continues only if the follower is still not receiving a replication stream.
     CheckSilent,
-    /// Replaces the present copy with the fresh one, which follows the primary of this epoch.
+    /// Replaces the node's data with the newly made copy, which then replicates from the primary of this epoch.
     TakeFresh(u64),
     InitData,
     Copy(usize),
-    /// Begins a rewind from this node. A crash before the rewind finishes leaves an inconsistent copy.
+    /// Begins a `pg_rewind` with this node as the source. A crash before it finishes leaves an inconsistent copy.
     Rewind(usize),
     FinishRewind(usize),
     FinishCopy(usize),
@@ -60,15 +60,15 @@ pub(crate) enum Effect {
     Denied,
 }
 
-/// How an effect ended.
+/// The outcome of one atomic action of a node's agent.
 enum Ended {
-    /// The effect is done; the next one runs after this many milliseconds.
+    /// The agent's action is done; its next one runs after this many milliseconds.
     Next(u64),
-    /// Retry the same effect shortly: a condition does not hold yet.
+    /// The agent retries the same action shortly, because a condition does not hold yet.
     Again,
     /// The agent waits for the reply to its request.
     Await,
-    /// Not done; the agent polls again after a pause.
+    /// The agent's action failed; it polls again after a pause.
     Failed,
 }
 
@@ -101,8 +101,8 @@ impl World {
         }
     }
 
-    /// Drops the agent's queued effects. An interrupted sync barrier restores the previous synchronous standby, as its `Undo`
-    /// does.
+    /// Drops the queued actions of a node's agent. If it was enabling synchronous replication, the previous synchronous standby is
+    /// restored, as the real `Undo` does.
     pub(crate) fn abandon(&mut self, node: usize) {
         let agent = &mut self.nodes[node].agent;
         let in_barrier = agent

@@ -7,7 +7,8 @@ use crate::node::Local;
 /// The synchronous standby that commits wait for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SyncName {
-    /// A nonexistent standby, which makes every commit wait. It is the first phase of the sync barrier.
+    /// A nonexistent standby, which makes every commit wait. Naming it is the first phase of safely enabling synchronous
+    /// replication.
     Nobody,
     /// The standby on this node.
     Standby(usize),
@@ -18,7 +19,7 @@ pub(crate) enum SyncName {
 pub(crate) enum Exit {
     /// The engine exited without being killed.
     Crashed,
-    /// Killed by its lease watchdog (guard) or its agent.
+    /// The engine was killed by its lease watchdog or by its node.
     Killed,
 }
 
@@ -33,7 +34,7 @@ pub(crate) struct Peer {
     pub(crate) heard_at: u64,
 }
 
-/// A running engine. Its data is the node's disk.
+/// A running simulated database server. Its data is on its node's simulated disk.
 #[derive(Debug, Clone)]
 pub(crate) struct Engine {
     /// A unique id of this engine process, which changes at each start.
@@ -52,7 +53,7 @@ pub(crate) struct Engine {
     pub(crate) upstream: Option<usize>,
     pub(crate) connection: Option<(u64, u64)>,
     pub(crate) heard_at: u64,
-    /// Whether the guard kills the engine when the lease expires, and that deadline by the node's clock.
+    /// Whether the engine is killed when its node's lease expires. The next field is that deadline, by the node's clock.
     pub(crate) fenced: bool,
     pub(crate) deadline: Local,
     /// The log's end at the time when all commits were known to wait for the standby (the sync barrier).

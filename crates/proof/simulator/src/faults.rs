@@ -11,11 +11,11 @@ use crate::world::{Event, Proposal, World};
 /// A fault that lasts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// A zone without power.
+    /// A fault that cuts a zone's power.
     Dead(usize),
-    /// A node's process is stopped, its engine is not.
+    /// A fault that pauses a node's process, while its database engine keeps running.
     ProcessPaused(usize),
-    /// Everything in a zone is stopped.
+    /// A fault that pauses every process in a zone.
     ZonePaused(usize),
     /// Two zones do not reach each other.
     Cut(usize, usize),
@@ -120,9 +120,9 @@ impl World {
         };
         zone.leading = None;
         zone.lease_until = None;
-        // A voter comes back as a follower.
+        // A crashed node is no longer the catalog's Raft leader: it restarts as a follower.
         self.region.leader = self.region.leader.filter(|leader| *leader != node);
-        // Periodic events continue in the node's next incarnation.
+        // Reschedule the node's periodic events, so that they continue after its restart.
         for event in deferred {
             if matches!(
                 event,
@@ -172,10 +172,10 @@ impl World {
         late
     }
 
-    /// Injects faults just before a sync barrier. The standby's node process pauses while its engine streams on. The primary's
-    /// agent stalls until the controller is about to replace the standby, so it hears of the new standby while waiting for the
-    /// old one. Then the primary dies. Returns how long the agent stalls; its node's voter runs on, as there is no quorum without
-    /// it.
+    /// Injects faults just before a primary enables synchronous replication. The standby's node process pauses while its engine
+    /// streams on. The primary's agent stalls until the controller is about to replace the standby, so it hears of the new standby
+    /// while waiting for the old one. Then the primary dies. Returns how long the agent stalls. Its node's Raft voter runs on, as
+    /// there is no quorum without it.
     pub(crate) fn ambush_barrier(&mut self, primary: usize, standby: usize) -> u64 {
         let held_up = self.pick(7_700, 8_300);
         let away = self.pick(8_000, 12_000);
@@ -195,7 +195,7 @@ impl World {
         self.cut_link(leader, (leader + 2) % NODES, lasts);
     }
 
-    /// A user orders a failover: the API writes on the newest record.
+    /// Simulates a user's failover request, which the API writes to the database's latest catalog record.
     pub(crate) fn order_failover(&mut self) {
         let Some(stored) = database(&self.region.store) else {
             return;

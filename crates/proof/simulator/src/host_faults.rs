@@ -11,7 +11,8 @@ const RESUME_MS: u64 = 10_000;
 const LAPSED_MS: u64 = 3_000;
 
 impl World {
-    /// All hosts go down, and start in any order. One has an older disk, perhaps from before a failover.
+    /// Crashes all hosts, and restarts them in random order. One comes back with a rolled-back disk, perhaps from before a
+    /// failover.
     pub(crate) fn roll_a_disk_back(&mut self) {
         let node = self.pick(0, NODES as u64 - 1) as usize;
         let older = self.nodes[node].disk.clone();

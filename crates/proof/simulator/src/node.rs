@@ -10,23 +10,24 @@ use crate::effects::Effect;
 use crate::engine::{Engine, Exit};
 use crate::world::Event;
 
-/// Milliseconds on a node's own clock.
+/// A time in milliseconds on a simulated node's own clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(crate) struct Local(pub(crate) u64);
 
 /// The in-memory state of a node's agent.
 #[derive(Debug, Default)]
 pub(crate) struct Agent {
-    /// Effects still to be carried out.
+    /// The agent's queued atomic actions.
     pub(crate) queue: VecDeque<Effect>,
-    /// A counter that grows with each plan and each reply. Replies and timeouts that carry an older value are ignored.
+    /// A counter that grows whenever the agent plans actions or gets a reply. Replies and timeouts that carry an older value are
+    /// ignored.
     pub(crate) turn: u64,
     pub(crate) busy: bool,
-    /// The time and the sequence number of the next poll.
+    /// The time of the agent's next poll. The next field is that poll's sequence number.
     pub(crate) inspect: Option<u64>,
     pub(crate) poll_token: u64,
     pub(crate) attempts: u32,
-    /// The id of the engine run that the agent knows of.
+    /// The id of the database engine process that the agent knows of.
     pub(crate) engine: Option<u64>,
     pub(crate) crashed: bool,
     /// The standby that PostgreSQL waits for: node and incarnation.
@@ -43,7 +44,7 @@ pub(crate) struct Agent {
 pub(crate) struct Leading {
     pub(crate) term: u64,
     pub(crate) table: SessionTable,
-    /// Since when each node is silent, by the world's clock.
+    /// Since when each node has been considered dead by the catalog's leader, in true simulated time.
     pub(crate) silent_since: [Option<u64>; 3],
     /// The time until which the controller waits for its pending proposal.
     pub(crate) busy_until: u64,
@@ -61,7 +62,7 @@ pub(crate) struct Node {
     pub(crate) rate: u64,
     pub(crate) view: Store,
     pub(crate) is_view_stalled: bool,
-    /// The catalog revision in the last reply to a lease renewal.
+    /// The catalog revision in the last reply to this node's lease renewal.
     pub(crate) renewed_at: Revision,
     /// Whether the node's disk was rolled back, and the catalog does not know it yet.
     pub(crate) has_older_disk: bool,
@@ -97,12 +98,12 @@ impl Node {
         }
     }
 
-    /// Whether its process runs.
+    /// Whether the node's process is running.
     pub(crate) fn runs(&self) -> bool {
         self.up && !self.process_paused && !self.zone_paused
     }
 
-    /// Whether an engine of its zone runs, if there is one.
+    /// Whether the node has a database engine that is currently running: its zone is up and not paused.
     pub(crate) fn engine_runs(&self) -> bool {
         self.up && !self.zone_paused && self.engine.is_some()
     }

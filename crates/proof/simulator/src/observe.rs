@@ -1,4 +1,4 @@
-//! The operation histories that a simulation records for the checkers, and the violations that they find.
+//! The client operations that a simulation records for its checkers, and the violations that they find.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +28,7 @@ pub enum Breach {
     Fencing(FencingBreach),
     /// A standby was promoted although it was not safe to promote.
     Promotion(PromotionBreach),
-    /// Split brain: a primary whose zone was silent still ran when its successor began to lead.
+    /// Split brain: a primary in an unreachable zone was still running when its successor took over.
     ServesBeside {
         /// The older primary's node.
         old: String,
@@ -40,7 +40,8 @@ pub enum Breach {
         /// The node that held the copy.
         node: String,
     },
-    /// A fresh copy reuses an earlier copy's incarnation number, so stale statements about the earlier copy apply to it.
+    /// A new copy of the database reuses an earlier copy's incarnation number, so stale catalog entries about the earlier copy
+    /// apply to it.
     SameLife {
         /// The node that made the copy.
         node: String,
@@ -69,7 +70,7 @@ pub(crate) struct Observed {
     pub(crate) origin: Instant,
     pub(crate) breaches: Vec<Breach>,
     pub(crate) story: Vec<String>,
-    /// Writes taken through the endpoint.
+    /// The number of writes accepted through the database's endpoint, as opposed to directly by an engine.
     pub(crate) endpoint_writes: u64,
     pub(crate) promotions: u64,
     attempts: BTreeMap<WriteId, Attempt>,
@@ -192,8 +193,8 @@ impl World {
                 self.breach(Breach::Needless { old });
             }
         }
-        // The catalog cannot know yet that the disk was rolled back. The checks at an engine's start show that this node never
-        // leads.
+        // The catalog cannot know yet that this node's disk was rolled back. The checks at an engine's start show that the node
+        // never becomes the primary.
         if self.nodes[index_of(node)].has_older_disk {
             return;
         }
@@ -210,7 +211,7 @@ impl World {
         }
     }
 
-    /// Records that a node has made a fresh copy, and checks that its incarnation number is new.
+    /// Records that a node has made a new copy of the database, and checks that its incarnation number was never used before.
     pub(crate) fn observe_life(&mut self, node: usize, incarnation: u32) {
         if !self.observed.lives.insert((node, incarnation)) {
             let node = node_id(node).to_string();

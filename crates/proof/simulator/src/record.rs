@@ -20,7 +20,7 @@ pub(crate) const NODES: usize = 3;
 pub(crate) struct Database {
     pub(crate) topology: Topology,
     pub(crate) order: Option<Order>,
-    /// Whether the failover that is ordered is to the second standby.
+    /// Whether the requested failover is to a Multi-AZ cluster's second, asynchronous standby.
     #[serde(default)]
     pub(crate) names_second: bool,
 }
@@ -62,7 +62,8 @@ pub(crate) fn index_of(node: &NodeId) -> usize {
 const DECODED_MAX: usize = 8;
 
 thread_local! {
-    /// Records as they were decoded, by their bytes. Views share these, and agents poll far more often than the record changes.
+    /// A cache of decoded database records, keyed by their bytes. Nodes' catalog views share it, and they are polled far more often
+    /// than the record changes.
     static DECODED: RefCell<VecDeque<(Entry, Stored<Database>)>> = const { RefCell::new(VecDeque::new()) };
 }
 

@@ -7,7 +7,7 @@ pub struct Rules {
     pub waits_late: bool,
     /// The database is a Multi-AZ DB cluster, with a second standby.
     pub two_standbys: bool,
-    /// At the end of the run, one disk is rolled back, and one host stops receiving catalog changes.
+    /// Scenario: at the simulation's end, one disk is rolled back, and one host stops receiving catalog changes.
     pub host_faults: bool,
     /// Injected bug: a node does not check with the catalog whether its disk was rolled back.
     pub trust_older_disks: bool,

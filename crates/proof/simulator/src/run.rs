@@ -13,7 +13,7 @@ const FAULTS_MS: u64 = 60_000;
 pub(crate) const RECOVERY_MS: u64 = 90_000;
 /// How long clients keep writing after the database has recovered.
 const AFTERWARDS_MS: u64 = 2_000;
-/// How long the standby is away at the end.
+/// How long the standby is down in the simulation's last phase, in which the primary must go on alone.
 const ALONE_MS: u64 = 20_000;
 /// The time within which a primary that lost its standby must acknowledge writes again, even if its engine crashed too.
 const ALONE_WITHIN_MS: u64 = 12_000;
@@ -25,7 +25,7 @@ const ON_ITS_WAY_MS: u64 = 500;
 /// The result of simulating one seed.
 #[derive(Debug, Clone)]
 pub struct Ran {
-    /// Broken promises; none when all were kept.
+    /// The violated guarantees; empty if all held.
     pub breaches: Vec<Breach>,
     /// Writes that were acknowledged.
     pub acknowledged: u64,
@@ -37,7 +37,7 @@ pub struct Ran {
     pub story: Vec<String>,
 }
 
-/// Runs the world of a seed by the given rules. The same seed and rules give the same run.
+/// Runs the simulation with one random seed. The same seed and rules give the same execution.
 #[must_use]
 pub fn run_seed(seed: u64, rules: Rules) -> Ran {
     let mut world = World::new(seed, rules);
@@ -77,7 +77,7 @@ pub fn run_seed(seed: u64, rules: Rules) -> Ran {
     }
 }
 
-/// Kills the standby, and in half of the runs the primary's engine soon after. Checks that the primary resumes writes.
+/// Kills the standby, and for half of the seeds the primary's engine soon after. Checks that the primary resumes writes.
 fn go_on_alone(world: &mut World) {
     let settled_at = world.now + SETTLES_MS;
     while world.now < settled_at || !is_whole(world) {
@@ -123,7 +123,7 @@ pub(crate) fn is_whole(world: &World) -> bool {
     leads && all_run && topology.is_serving() && topology.in_sync && database.record.order.is_none()
 }
 
-/// Describes a stuck run: the catalog's record, and one line for each node.
+/// Describes a stuck simulation: the database's catalog record, and one line for each node.
 pub(crate) fn state_of(world: &World) -> String {
     let mut text = format!("{:?}", database(&world.region.store).map(|d| d.record));
     for (index, node) in world.nodes.iter().enumerate() {

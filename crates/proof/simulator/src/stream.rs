@@ -194,7 +194,7 @@ impl World {
         let Some(engine) = self.nodes[node].engine.as_mut().filter(|e| e.run == run) else {
             return;
         };
-        // A later reload overtakes an earlier one that is still on its way.
+        // Ignore a configuration reload that a later one has superseded.
         if engine.sync_named == names {
             engine.sync = names;
             self.release(node);

@@ -32,9 +32,9 @@ pub(crate) struct Proposal {
 /// A simulation event.
 #[derive(Debug, Clone)]
 pub(crate) enum Event {
-    /// The agent of a node polls, if it has nothing else to do.
+    /// A node's agent polls the catalog and its engine, unless it is busy.
     Poll(usize, u64),
-    /// The agent carries out its next effect.
+    /// A node's agent carries out its next queued action.
     Act(usize, u64),
     /// The agent's wait for a reply times out.
     GiveUp(usize, u64),
@@ -50,7 +50,7 @@ pub(crate) enum Event {
     Decided(usize),
     /// A catalog watch delivers this newer state to a node.
     Watch(usize, Store),
-    /// A node renews its session.
+    /// A node renews its lease with the catalog's leader.
     Renew(usize),
     /// A lease renewal reaches the catalog's leader. Holds the node, its incarnation, the send time by its clock, and the receiver.
     Renewal(usize, u32, Local, usize),
@@ -63,29 +63,31 @@ pub(crate) enum Event {
     Control(usize),
     /// Voters check whether the leader still leads.
     Election,
-    /// A node's engine runs one replication round: it connects to its upstream, and sends log to its followers.
+    /// A node's engine runs one step of replication: it connects to its source, and sends log to its replicas.
     Stream(usize),
-    /// A follower's request reaches its upstream: from, its run, to, connection.
+    /// A replica's connection request reaches its source. Holds the replica's node, the unique id of its engine's start, the
+    /// source's node, and the connection's number.
     Connect(usize, u64, usize, u64),
     /// A chunk of replicated log arrives: from, to, connection, position, writes, timelines.
     Log(usize, usize, u64, usize, Vec<u64>, Vec<(u32, usize)>),
-    /// A follower has flushed: from, to, connection, position.
+    /// A replica's flush report reaches its source. Holds the replica's node, the source's node, the connection's number, and the
+    /// log position.
     Flushed(usize, usize, u64, usize),
-    /// The timer of an engine's lease watchdog (guard) fires. Holds the node and the engine's run id.
+    /// The timer of an engine's lease watchdog fires. Holds the node, and the unique id of the engine's start.
     Guard(usize, u64),
-    /// A configuration reload takes effect. Holds the node, the engine's run id, and the new synchronous standby.
+    /// A configuration reload takes effect. Holds the node, the unique id of the engine's start, and the new synchronous standby.
     Reload(usize, u64, Option<SyncName>),
     /// A primary that was wrongly considered dead has had time to hear of its successor's epoch.
     Outlived(usize, u64),
-    /// A node that was considered dead answers.
+    /// A node that was considered dead responds again.
     Answers(usize),
     /// A client writes.
     Write,
-    /// The gateway's catalog view catches up.
+    /// The catalog view of the gateway, which routes the database's endpoint, advances to this state.
     Gateway(Store),
     /// The simulation injects a random fault.
     Break,
-    /// A node is killed, for so long.
+    /// A node is killed, and stays down for this many milliseconds.
     Kill(usize, u64),
     /// A fault heals.
     Heal(Fault),
@@ -110,7 +112,7 @@ impl Event {
         }
     }
 
-    /// The node whose engine or guard must run for this event to happen.
+    /// The node whose database engine or lease watchdog must be running for this event to happen.
     fn zone(&self) -> Option<usize> {
         match self {
             Event::Guard(n, _) | Event::Reload(n, ..) | Event::Stream(n) => Some(*n),
@@ -140,7 +142,7 @@ pub(crate) struct World {
     /// Whether faults are being injected.
     pub(crate) faulty: bool,
     pub(crate) observed: Observed,
-    /// A counter that supplies unique ids for engine runs and connections.
+    /// A counter that supplies unique ids for engine processes and connections.
     pub(crate) serial: u64,
     queue: BinaryHeap<Reverse<(u64, u64)>>,
     events: BTreeMap<(u64, u64), Event>,

@@ -37,7 +37,7 @@ impl World {
         }
     }
 
-    /// The node that the gateway routes the endpoint to; none while no primary serves.
+    /// The node to which the database's endpoint currently routes clients; none while no primary serves.
     fn endpoint(&self) -> Option<usize> {
         let topology = database(&self.gateway)?.record.topology;
         topology

@@ -21,7 +21,7 @@ impl Catalog {
         }
     }
 
-    /// Allocates a unique epoch, and returns it with the current memberships.
+    /// Allocates a unique epoch for a new volume writer. Returns it with each protection group's current set of copies.
     pub(crate) fn take_over(&mut self) -> (VolumeEpoch, BTreeMap<GroupIndex, Membership>) {
         self.epoch = self.epoch.next();
         (self.epoch, self.groups.clone())
@@ -34,7 +34,7 @@ impl Catalog {
         index
     }
 
-    /// Starts replacing a suspect copy: adds a copy with a new number to its group.
+    /// Starts replacing a suspect segment: adds a copy with a new number to its protection group.
     pub(crate) fn double(&mut self, index: GroupIndex, suspect: u32) -> Option<u32> {
         let doubled = self.groups.get(&index)?.doubled(suspect, self.next_copy)?;
         self.groups.insert(index, doubled);
@@ -42,8 +42,8 @@ impl Catalog {
         Some(self.next_copy - 1)
     }
 
-    /// Completes a replacement by dropping the suspect copy. Only the latest epoch's writer may do so, for the membership that it
-    /// has confirmed.
+    /// Completes a segment's replacement by dropping the suspect copy. Only the latest epoch's writer may do so, for the set of
+    /// copies that it has confirmed.
     pub(crate) fn keep_new(
         &mut self,
         index: GroupIndex,
@@ -60,7 +60,7 @@ impl Catalog {
         settled.is_some_and(|settled| self.groups.insert(index, settled).is_some())
     }
 
-    /// Rolls a replacement back by dropping the added copy, on which nothing depends.
+    /// Rolls a segment's replacement back by dropping the added copy, on which nothing depends.
     pub(crate) fn go_back(&mut self, index: GroupIndex) -> bool {
         let settled = self.groups.get(&index).and_then(|g| g.settled(false));
         settled.is_some_and(|settled| self.groups.insert(index, settled).is_some())

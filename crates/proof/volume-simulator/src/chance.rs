@@ -1,4 +1,4 @@
-//! All randomness of a world.
+//! The simulation's seeded source of randomness.
 
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;

@@ -89,7 +89,7 @@ impl World {
         for copy in before.difference(&after) {
             let place = Place { group, copy: *copy };
             stage.damaged.remove(&place);
-            // Some dropped copies linger on their node, and keep running as if they were still in the group.
+            // Some replaced segments linger on their node, and keep running as if they were still in their protection group.
             if stage.chance.percent(70)
                 && let Some(node) = stage.places.remove(&place)
             {

@@ -1,4 +1,4 @@
-//! The on-disk state of one copy: pages up to a base LSN, and a log of later entries.
+//! The simulated on-disk state of one volume segment: pages up to a base LSN, and a log of later entries.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ pub(crate) enum Entry {
     Pages {
         state: SegmentState,
         base: Lsn,
-        /// None for a copy that keeps only its log.
+        /// The segment's pages; none for a segment that keeps only its log.
         pages: Option<Pages>,
     },
 }
@@ -35,7 +35,7 @@ pub(crate) struct Content {
     pub(crate) records: BTreeMap<Lsn, Record>,
 }
 
-/// The synced part of one copy.
+/// The synced on-disk state of one volume segment.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Disk {
     checkpoint: Content,
@@ -68,7 +68,7 @@ impl Disk {
         if self.log.is_empty() {
             return false;
         }
-        // Prefer recent entries: other copies may lack them.
+        // Prefer to corrupt recent log entries: other copies may lack them.
         let from_end = if chance.percent(70) { 8 } else { usize::MAX };
         let hit = self.log.len() - 1 - chance.below(self.log.len().min(from_end));
         if matches!(self.log[hit], Entry::Record(_)) && chance.percent(50) {

@@ -169,7 +169,7 @@ impl World {
             .tell(|| format!("host {host} stands still for {lasts} ms"));
     }
 
-    /// A copy's disk is lost for good.
+    /// Injects a fault: a volume segment's disk is lost for good.
     fn lose(&mut self) {
         let stage = &mut self.stage;
         let group = GroupIndex(stage.chance.below(stage.groups as usize) as u32);
@@ -210,8 +210,8 @@ impl World {
         }
     }
 
-    /// Corrupts a copy on a stopped node: it loses one synced record or its log's tail, including promises and histories. Only
-    /// one copy per group at a time, because recovery and write quorums overlap in two.
+    /// Corrupts a segment on a stopped node: it loses one synced record or its log's tail, including promised epochs and log
+    /// truncations. Only one copy per protection group at a time, because recovery and write quorums overlap in two.
     fn flip(&mut self, node: usize, place: Place) {
         let stage = &mut self.stage;
         let others = stage.damaged.keys().filter(|d| d.group == place.group);

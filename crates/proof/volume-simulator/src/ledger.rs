@@ -1,4 +1,4 @@
-//! The ground truth of a run: every record, recovery and acknowledgement.
+//! The simulation's ground truth: every log record, recovery and acknowledgement.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use quorate_volume::protocol::{CutHistory, GroupIndex, Lsn, PageId, Record, Volu
 
 use crate::live::PAGE_BYTES;
 
-/// A record and the group that it belongs to.
+/// A log record that a writer created, and its protection group.
 #[derive(Debug, Clone)]
 pub(crate) struct Made {
     pub(crate) group: GroupIndex,
@@ -30,12 +30,12 @@ pub(crate) struct Ledger {
     pub(crate) decided: BTreeMap<VolumeEpoch, CutHistory>,
     /// The log truncation points of the recoveries that finished, and whose writers could write.
     pub(crate) finished: BTreeMap<VolumeEpoch, CutHistory>,
-    /// Each writer's last acknowledgement.
+    /// The highest LSN that each writer has acknowledged, by its epoch.
     pub(crate) acknowledged: BTreeMap<VolumeEpoch, Lsn>,
 }
 
 impl Ledger {
-    /// Notes a record. False when its LSN was given out before.
+    /// Adds a newly created log record to the ground truth. False if its LSN was allocated before.
     pub(crate) fn make(&mut self, group: GroupIndex, record: Record) -> bool {
         let lsn = record.header.lsn;
         let on_page = self.by_page.entry(record.page).or_default();

@@ -15,7 +15,7 @@ use crate::rules::Rules;
 /// Bytes of a page.
 pub(crate) const PAGE_BYTES: usize = 16;
 
-/// Pages, each with its last record.
+/// A segment's pages, each with the LSN of its last log record.
 pub(crate) type Pages = BTreeMap<PageId, (Lsn, Bytes)>;
 
 #[derive(Debug)]
@@ -26,7 +26,7 @@ pub(crate) struct Live {
     pub(crate) is_log_only: bool,
     pub(crate) records: BTreeMap<Lsn, Record>,
     pub(crate) read_point: Lsn,
-    /// The state that the store last persisted.
+    /// The segment's protocol state as the store last persisted it.
     written: SegmentState,
 }
 
@@ -44,7 +44,7 @@ impl Live {
         }
     }
 
-    /// Applies the segment's storage effects, and returns the entries to sync.
+    /// Applies the storage changes that the segment's protocol asked for, and returns the log entries to sync.
     pub(crate) fn store(
         &mut self,
         stored: &Stored,
@@ -168,7 +168,7 @@ impl Live {
         };
         if let Some((base, pages)) = followers.pages.filter(is_of_use) {
             if !rules.without_page_holders {
-                // A crash here may interrupt the copy's refill from a peer.
+                // A crash here may interrupt the segment's rebuild from a peer.
                 entries.push(self.clear_pages(rules));
             }
             (self.is_log_only, self.pages) = (false, pages);
@@ -201,7 +201,7 @@ impl Live {
         Page::Value(self.build(read.page, at).1)
     }
 
-    /// A page as of `at`, and its last record.
+    /// Builds a page as of the LSN `at`. Also returns the LSN of the page's last log record.
     pub(crate) fn build(&self, page: PageId, at: Lsn) -> (Lsn, Bytes) {
         let (mut last, mut bytes) = match self.pages.get(&page) {
             Some((lsn, bytes)) => (*lsn, BytesMut::from(bytes.as_ref())),

@@ -18,17 +18,17 @@ pub(crate) struct Place {
     pub(crate) copy: u32,
 }
 
-/// A copy's answer to a writer.
+/// A segment's reply to a writer, which reports how far its log reaches.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Reached {
     pub(crate) from: Place,
     pub(crate) speaker: Speaker,
-    /// The node's boot count: a copy may have fewer records after a restart.
+    /// The node's boot count: a segment may have fewer records after a restart.
     pub(crate) boot: u64,
     pub(crate) result: Result<Lsn, Refusal>,
 }
 
-/// A copy's reply to a peer's gossip request.
+/// A segment's reply to a peer's gossip request for missing log records.
 #[derive(Debug, Clone)]
 pub(crate) struct Followers {
     pub(crate) history: Option<CutHistory>,
@@ -38,14 +38,14 @@ pub(crate) struct Followers {
     pub(crate) pages: Option<(Lsn, Pages)>,
 }
 
-/// A read view's request for a page.
+/// A request for a page as of a volume snapshot (read view).
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Read {
     pub(crate) view: u64,
     pub(crate) page: PageId,
-    /// The group's last record in the read view.
+    /// The protection group's last record in the snapshot being read.
     pub(crate) need: Lsn,
-    /// The read view's read point, and the epoch of its truncation history.
+    /// The LSN of the snapshot being read. The next field is the epoch of its latest log truncation.
     pub(crate) at: Lsn,
     pub(crate) epoch: VolumeEpoch,
 }
@@ -54,9 +54,9 @@ pub(crate) struct Read {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Page {
     Value(Bytes),
-    /// The copy lacks records that the read needs.
+    /// The segment lacks log records that the read needs.
     Behind,
-    /// The version that the read view needs has been coalesced with later records.
+    /// The page version that the snapshot needs is gone, because later records were coalesced into the page.
     TooOld,
     /// A recovery has truncated records that the read view includes.
     Overruled,

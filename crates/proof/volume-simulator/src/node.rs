@@ -1,4 +1,4 @@
-//! A node: copies of groups that share one log. A reply is sent only after all earlier log entries are synced.
+//! A simulated storage node, whose segments share one log. A reply is sent only after all earlier log entries are synced.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -21,7 +21,7 @@ pub(crate) struct Node {
     pub(crate) sync_ms: u64,
     pub(crate) disks: BTreeMap<Place, Disk>,
     pub(crate) copies: BTreeMap<Place, Live>,
-    /// The node's possibly stale view of the memberships.
+    /// The node's possibly stale view of each protection group's set of copies.
     pub(crate) memberships: BTreeMap<GroupIndex, Membership>,
     /// The highest epoch that each copy has promised in a reply.
     pub(crate) promised: BTreeMap<Place, VolumeEpoch>,
@@ -30,7 +30,7 @@ pub(crate) struct Node {
     handed: u64,
     synced: u64,
     is_syncing: bool,
-    /// Answers, each with how much of the log has to be synced first.
+    /// Queued replies, each with the log position that must be synced before it is sent.
     waiting: VecDeque<(u64, Endpoint, Body)>,
 }
 
@@ -70,7 +70,8 @@ impl Node {
         self.promised.remove(&place);
     }
 
-    /// Handles a message for one of the node's copies. Returns that copy, and how many records became void.
+    /// Handles a message for one of the node's segments. Returns that segment, and how many of its records a log truncation
+    /// dropped.
     pub(crate) fn handle(
         &mut self,
         from: Endpoint,
@@ -199,7 +200,7 @@ impl Node {
     }
 }
 
-/// The copy that a message is for.
+/// The volume segment that a message is addressed to.
 #[derive(Clone, Copy)]
 struct Addressee {
     place: Place,
@@ -207,7 +208,7 @@ struct Addressee {
     duty: PagesDuty,
 }
 
-/// Handles a message for a copy. Returns the entries to sync, and the reply.
+/// Handles a message for a volume segment. Returns the log entries to sync, and the reply.
 fn respond(
     copy: &mut Live,
     Addressee { place, boot, duty }: Addressee,
@@ -265,7 +266,7 @@ fn respond(
             };
             (Vec::new(), Some(answer))
         }
-        // A reply is dropped if the requesting process has restarted.
+        // Drop a gossip reply if the requesting node has restarted since its request.
         Body::Pulled {
             boot: of,
             followers,

@@ -1,4 +1,4 @@
-//! Drives an `Opening`: resends its requests, and starts over after a timeout.
+//! Drives a new writer's recovery of the volume (`Opening`): resends its requests, and starts over after a timeout.
 
 use quorate_volume::protocol::{
     CutHistory, GroupSizes, Opening, Refusal, Sealed, Speaker, VolumeEpoch, Wanted, Writer,
@@ -15,7 +15,7 @@ pub(crate) struct Opener {
     opening: Opening,
     gives_up: u64,
     is_decided: bool,
-    /// Whether the opening was refused for a stale epoch or membership.
+    /// Whether a segment refused this writer's recovery, for a stale epoch or a stale set of copies.
     is_refused: bool,
 }
 

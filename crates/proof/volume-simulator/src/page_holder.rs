@@ -49,7 +49,7 @@ impl Node {
         }
     }
 
-    /// Coalesces records that are no longer needed individually. False if there were none.
+    /// Applies a segment's log records to its pages, where no reader needs the older versions. False if there were none.
     pub(crate) fn coalesce(&mut self, place: Place, rules: Rules) -> bool {
         let entries = match self.duty(place) {
             PagesDuty::Coalesce => Vec::from_iter(

@@ -16,8 +16,8 @@ struct ReaderPoll {
     answers: BTreeMap<GroupIndex, BTreeMap<u32, Sealed>>,
     /// The highest LSN acknowledged before the view was opened; the view must include it.
     acknowledged: Lsn,
-    /// The count of damaged copies when the poll began. None if one was unrepaired: a read quorum may then miss acknowledged
-    /// writes.
+    /// The count of damaged segments when the reader began to query them. None if one was unrepaired: a read quorum may then miss
+    /// acknowledged writes.
     damaged: Option<u64>,
     gives_up: u64,
     /// The highest volume durable LSN (VDL) that the segments reported when the reader last polled them.
@@ -51,7 +51,7 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    /// Advances the reader. `number` is an unused view id.
+    /// Advances the simulated volume reader by one step. `number` is an unused id for a snapshot (view).
     pub(crate) fn tick(&mut self, number: u64, writer: Option<&Writer>, stage: &mut Stage) {
         match &self.role {
             Role::Idle if stage.is_quiet || stage.chance.percent(30) => {
@@ -148,13 +148,13 @@ impl Reader {
         if !is_quorum {
             return;
         }
-        // Give up if the membership has changed: its former copies may lack later writes.
+        // Give up if a protection group's set of copies has changed: the former copies may lack later writes.
         if poll.memberships != stage.catalog.groups {
             self.role = Role::Idle;
             return;
         }
-        // A group that replied early may lack records below a VDL that another group reported later. A query sent after that
-        // report finds them.
+        // A protection group that replied early may lack records below a durable LSN that another group reported later. A query
+        // sent after that report finds them.
         let told = poll.answers.values().flat_map(BTreeMap::values);
         let known = told.map(|sealed| sealed.complete.vdl).max();
         if poll.known != known && !stage.rules.polls_once {
@@ -207,7 +207,7 @@ impl Reader {
     }
 }
 
-/// Asks every copy for its complete LSN, to open a view.
+/// Asks every segment for its complete LSN, to open a snapshot (view) of the volume.
 fn ask_all(view: u64, memberships: &BTreeMap<GroupIndex, Membership>, stage: &mut Stage) {
     for (group, membership) in memberships {
         for copy in membership.copies() {

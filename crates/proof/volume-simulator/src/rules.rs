@@ -7,7 +7,7 @@ pub struct Rules {
     pub acknowledges_at_three: bool,
     /// Injected bug: a node replies before its disk has synced.
     pub answers_before_sync: bool,
-    /// Injected bug: a writer assumes that the copies have adopted its truncation history and caught up, before they confirm it.
+    /// Injected bug: a new writer assumes that the segments have adopted its log truncation and caught up, before they confirm it.
     pub writes_before_adoption: bool,
     /// Injected bug: a node's store keeps records that a recovery has truncated.
     pub keeps_void_records: bool,
@@ -21,16 +21,18 @@ pub struct Rules {
     pub reads_above_tail: bool,
     /// Injected bug: a superseded writer uses protection groups that were added after it was replaced.
     pub uses_groups_of_others: bool,
-    /// Injected bug: a read view is built from a single poll of the copies, although a writer may have advanced meanwhile.
+    /// Injected bug: a volume snapshot is opened after querying the segments only once, although a writer may have advanced
+    /// meanwhile.
     pub polls_once: bool,
     /// Injected bug: a node serves a read view whose records a recovery has truncated.
     pub shows_overruled: bool,
     /// Injected fault: two copies of a group may lose synced records at the same time, which is more than the quorums tolerate.
     pub damages_two: bool,
-    /// Injected bug: a log-only copy takes the base LSN and VDL of its node's page-holding copy, but not its log truncation points.
+    /// Injected bug: a log-only segment takes the base LSN and durable LSN of the segment that keeps its node's pages, but not its
+    /// log truncations.
     pub relies_without_history: bool,
-    /// Injected bug: a log-only copy does not fetch the pages after its node's page-holding copy has left.
+    /// Injected bug: a log-only segment does not fetch the pages after the segment that kept its node's pages has left.
     pub stays_without_pages: bool,
-    /// Every copy keeps pages, as in format 1. This breaks no promise.
+    /// Every segment keeps pages, as in volume format 1. This is no bug, and violates no guarantee.
     pub without_page_holders: bool,
 }

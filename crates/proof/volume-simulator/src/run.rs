@@ -1,4 +1,4 @@
-//! Runs one seed: a period with faults, then a quiet period in which the volume must recover.
+//! Simulates a volume with one random seed: a period with faults, then a quiet period in which the volume must recover.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -11,25 +11,25 @@ use crate::world::World;
 
 /// How long faults go on, in simulated ms.
 const FAULTS_MS: u64 = 2_000;
-/// How long the volume may take to recover afterwards.
+/// How long the volume may take to recover after the faults end.
 const QUIET_MS: u64 = 4_000;
 
 /// The result of running a seed.
 #[derive(Debug, Clone)]
 pub struct Ran {
-    /// Violated guarantees; the run stops at the first.
+    /// The violated guarantees. The simulation stops at the first.
     pub breaches: Vec<Breach>,
     /// The event trace, if requested.
     pub story: Vec<String>,
     /// Event counters.
     pub counts: Counts,
-    /// A hash of the run, to check determinism.
+    /// A hash of the simulation's events, to check determinism.
     pub hash: u64,
     /// How long the volume took to recover, in simulated ms.
     pub quiet_ms: u64,
 }
 
-/// Runs a seed.
+/// Simulates a volume with one random seed.
 #[must_use]
 pub fn run_seed(seed: u64, rules: Rules, with_story: bool) -> Ran {
     let mut world = World::new(seed, rules, with_story);
@@ -188,7 +188,7 @@ mod tests {
     fn without_a_zone_and_one_more_node_views_go_on_and_writes_wait_for_a_fourth_copy() {
         let mut world = sound_world();
         run_for(&mut world, 500);
-        // Nodes 0 and 3 are a zone.
+        // Crash one whole zone (nodes 0 and 3) and one more node.
         for node in [0, 3, 1] {
             world.nodes[node].crash(&mut world.stage.chance);
         }

@@ -27,10 +27,10 @@ pub(crate) struct Session {
     pub(crate) is_fenced: bool,
     /// Records that may have to be sent again.
     buffer: BTreeMap<GroupIndex, VecDeque<Record>>,
-    /// Whether records stay buffered until every copy has them. Otherwise they are dropped at VDL, and lagging copies need
-    /// gossip.
+    /// Whether the writer buffers records until every segment has them. Otherwise it drops them once they are durable, and lagging
+    /// segments need gossip.
     keeps: bool,
-    /// How far each copy was sent records, and when something was last sent to it.
+    /// For each segment, the LSN up to which it was sent records, and the time of the last message to it.
     sent: BTreeMap<Place, (Lsn, u64)>,
     boots: BTreeMap<Place, u64>,
     refused: BTreeSet<Place>,
@@ -65,7 +65,7 @@ impl Session {
         self.quiet_units >= QUIET_UNITS && self.writer.vdl() == self.writer.last()
     }
 
-    /// Describes the writer's state, to debug a stuck run.
+    /// Describes the writer's state, to debug a stuck simulation.
     pub(crate) fn told(&self) -> String {
         let writer = &self.writer;
         let reach = |group, copy| format!(" {copy}: {}", writer.reach_of(group, copy));
@@ -282,7 +282,7 @@ impl Session {
         }
     }
 
-    /// The writer's membership epoch for the group, if the group's replaced copy may be dropped.
+    /// The writer's version of the protection group's set of copies, if the copy that is being replaced may be dropped.
     pub(crate) fn lets_go(
         &self,
         group: GroupIndex,

@@ -14,7 +14,7 @@ use crate::rules::Rules;
 /// The event counters of one simulated seed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Recoveries that were begun.
+    /// The number of volume recoveries that new writers began.
     pub openings: u64,
     /// Recoveries that fenced a write quorum and decided on a log truncation point.
     pub decided: u64,
@@ -22,7 +22,7 @@ pub struct Counts {
     pub recoveries: u64,
     /// Node crashes.
     pub crashes: u64,
-    /// Copies that lost synced records, or their state.
+    /// The number of segments that lost synced records, or their protocol state.
     pub damaged: u64,
     /// Copies that were lost with their disk.
     pub lost: u64,
@@ -36,7 +36,7 @@ pub struct Counts {
     pub records: u64,
     /// The number of times that a writer's volume durable LSN (VDL) advanced.
     pub acknowledgements: u64,
-    /// Records that a copy dropped because a recovery had cut them off.
+    /// The number of log records that segments dropped because a recovery had truncated them.
     pub voided: u64,
     /// The number of times that a copy coalesced log records into its pages.
     pub coalesced: u64,
@@ -44,7 +44,7 @@ pub struct Counts {
     pub copied: u64,
     /// Pages read and checked.
     pub reads: u64,
-    /// Views opened from three copies, without a writer.
+    /// The number of volume snapshots opened from a read quorum of three copies, without a writer.
     pub found_views: u64,
     /// Writers that learned that another one has taken over.
     pub fenced: u64,
@@ -53,7 +53,7 @@ pub struct Counts {
 }
 
 impl Counts {
-    /// Adds another run's counters.
+    /// Adds the counters of another simulated seed.
     pub fn add(&mut self, other: &Counts) {
         self.openings += other.openings;
         self.decided += other.decided;
@@ -76,7 +76,7 @@ impl Counts {
     }
 }
 
-/// Acknowledged state that a copy has lost, tracked until it is repaired.
+/// Acknowledged state that a volume segment has lost, tracked until it is repaired.
 #[derive(Debug, Clone)]
 pub(crate) struct Damage {
     pub(crate) records: Vec<(Lsn, VolumeEpoch)>,
@@ -96,7 +96,7 @@ pub(crate) struct Stage {
     pub(crate) places: BTreeMap<Place, Endpoint>,
     pub(crate) damaged: BTreeMap<Place, Damage>,
     pub(crate) lost: BTreeSet<Place>,
-    /// The read points of the read views that a writer knows of.
+    /// The LSNs of the volume snapshots (read views) that a writer knows of, by view id.
     pub(crate) views: BTreeMap<u64, Lsn>,
     /// Whether the simulation's fault period has ended.
     pub(crate) is_quiet: bool,
@@ -126,7 +126,7 @@ impl Stage {
         }
     }
 
-    /// A writer has told its client that everything up to `lsn` is kept.
+    /// Records that a writer has acknowledged all records up to `lsn` to its client.
     pub(crate) fn acknowledge(&mut self, epoch: VolumeEpoch, lsn: Lsn) {
         self.counts.acknowledgements += 1;
         let before = self.ledger.acknowledged.insert(epoch, lsn);

@@ -1,4 +1,4 @@
-//! A world: nodes, hosts, readers, and the queue of what happens next.
+//! The simulated world: storage nodes, database hosts, readers, and the event queue.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -19,7 +19,7 @@ use crate::stage::{Counts, Stage};
 
 const HOSTS: usize = 3;
 const READERS: usize = 2;
-/// The view ids reserved for each read view, which uses a new one each time that it polls the copies.
+/// The number of ids reserved for each volume snapshot (view), which uses a new id each time that it queries the segments.
 const VIEW_NUMBERS: u64 = 1_000;
 /// In one of this many seeds, a simulated power cut crashes all nodes at once.
 const POWER_FAILS_EVERY: u64 = 10;
@@ -67,7 +67,7 @@ pub(crate) struct World {
     next_view: u64,
     pull_records_max: usize,
     fault_gap_ms: u64,
-    /// The probability, per poll, that a lagging copy pulls from a peer.
+    /// The probability, per poll, that a lagging segment pulls missing records from a peer.
     pub(crate) pull_percent: u64,
     pub(crate) double_percent: u64,
     pub(crate) swap_percent: u64,
@@ -201,7 +201,7 @@ impl World {
         self.next_event += 1;
     }
 
-    /// Sends what is in the outbox.
+    /// Sends the outbox's messages from this endpoint over the simulated network.
     pub(crate) fn flush(&mut self, from: Endpoint) {
         for (to, body) in std::mem::take(&mut self.stage.out) {
             let is_quiet = self.stage.is_quiet;
@@ -406,7 +406,7 @@ impl World {
         }
     }
 
-    /// Checks the pages of each copy that has adopted the writer's truncation history and caught up with its log.
+    /// Checks the pages of each segment that has adopted the writer's log truncations and caught up with its log.
     pub(crate) fn check_pages(&mut self, host: usize, group: GroupIndex, epoch: VolumeEpoch) {
         let Some(session) = self.hosts[host].session() else {
             return;

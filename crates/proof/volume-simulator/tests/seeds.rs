@@ -1,5 +1,6 @@
-//! Seeds for the volume's protocol, and for each rule broken. `SEED=7 cargo test -p quorate-volume-simulator one_seed --
-//! --nocapture` tells what happens in one; `SEEDS=n` runs more of them, `FROM=n` others.
+//! Simulates the volume's protocol with many random seeds, and with each injected bug.
+//! `SEED=7 cargo test -p quorate-volume-simulator one_seed -- --nocapture` prints the events of one; `SEEDS=n` runs more of them,
+//! `FROM=n` others.
 
 use std::ops::Range;
 
@@ -187,8 +188,8 @@ fn two_copies_that_lost_what_they_had_synced_are_too_many() {
     caught(rules, 1..500, is_lost);
 }
 
-/// Copies reply to a read view at different times, so one group may lack records that another later reports as complete. A recovery
-/// is safe from this, because it fences older writers first.
+/// Segments answer a reader that opens a snapshot at different times, so one protection group may lack records that another later
+/// reports as durable. A recovery is safe from this, because it fences older writers first.
 #[test]
 fn a_view_of_answers_of_different_moments_is_caught() {
     let rules = Rules {
@@ -208,7 +209,7 @@ fn a_view_of_answers_of_different_moments_is_caught() {
     }
 }
 
-/// Runs a regression seed under the rules that it was found with: views query the copies only once.
+/// Runs a regression seed with the settings that it was found with: a reader queries the segments only once to open a snapshot.
 fn run_as_found(seed: u64) -> Ran {
     let rules = Rules {
         polls_once: true,
@@ -218,7 +219,7 @@ fn run_as_found(seed: u64) -> Ran {
     run_seed(seed, rules, false)
 }
 
-/// A copy that restarts with more records than its writer knew of must count towards the quorum, or VDL stalls.
+/// A segment that restarts with more records than its writer knew of must count towards the quorum, or the durable LSN stalls.
 #[test]
 fn a_copy_counts_that_restarts_before_its_answer_has_left() {
     for seed in [190, 313, 637] {
@@ -226,7 +227,7 @@ fn a_copy_counts_that_restarts_before_its_answer_has_left() {
     }
 }
 
-/// A copy that adopts a peer's truncation history must stop requesting records that the history voids.
+/// A segment that adopts a peer's log truncations must stop requesting the records that they removed.
 #[test]
 fn a_copy_does_not_look_for_what_became_void() {
     for seed in [883, 946, 1966] {

@@ -21,7 +21,7 @@ pub struct CalmDatabase {
 }
 
 impl CalmDatabase {
-    /// Makes the table.
+    /// Creates the one-row table that the drill updates.
     ///
     /// # Errors
     /// When the database cannot be reached or refuses.

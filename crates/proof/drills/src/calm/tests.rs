@@ -1,4 +1,4 @@
-//! The drill on a region in memory.
+//! Tests the false-failover drill against a mock region.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 

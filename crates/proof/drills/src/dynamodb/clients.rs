@@ -19,7 +19,7 @@ const KEYS: u64 = 4;
 /// Pause of a client between two operations.
 const PAUSE: Duration = Duration::from_millis(3);
 
-/// An eventual read.
+/// The record of one eventually consistent read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EventualRead {
     pub(crate) key: String,
@@ -29,13 +29,13 @@ pub(crate) struct EventualRead {
     pub(crate) found: Result<Option<u64>, String>,
 }
 
-/// All that the clients did.
+/// The operation history of all clients of a DynamoDB drill.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct DynamoDbHistory {
     pub(crate) operations: Vec<Operation>,
     pub(crate) eventual: Vec<EventualRead>,
     pub(crate) ledger: History,
-    /// How often each error came.
+    /// The number of occurrences of each error.
     pub(crate) errors: BTreeMap<String, u64>,
 }
 

@@ -24,16 +24,16 @@ pub(crate) struct TableFaultTimes {
     pub(crate) end_us: u64,
 }
 
-/// The verdict. Times are milliseconds since the clients started.
+/// The result of a DynamoDB drill. Times are milliseconds since the clients started.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DynamoDbVerdict {
-    /// The injected fault; none for load alone.
+    /// The injected fault; none if the drill ran its load without one.
     pub fault: Option<Fault>,
     /// How many clients there were.
     pub clients: u32,
     /// The random seed for the clients' operations.
     pub seed: u64,
-    /// Whether all promises were kept.
+    /// Whether all consistency and durability guarantees held.
     pub kept: bool,
     /// Acknowledged writes: both updates of the shared keys, and appended items.
     pub acknowledged: u64,
@@ -55,13 +55,13 @@ pub struct DynamoDbVerdict {
     pub longest_without_eventual_read_ms: u64,
     /// From the fault to the first acknowledgement of a write begun after it.
     pub fault_to_first_ack_ms: Option<u64>,
-    /// Eventual reads.
+    /// The number of eventually consistent reads.
     pub eventual_reads: u64,
-    /// Eventual reads that gave an error.
+    /// The number of eventually consistent reads that failed.
     pub eventual_errors: u64,
-    /// Eventual reads that gave a value which a write acknowledged before them had surely replaced.
+    /// The number of stale reads: eventually consistent reads of a value that an earlier acknowledged write had certainly replaced.
     pub eventual_stale: u64,
-    /// How often each error came.
+    /// The number of occurrences of each error.
     pub errors: BTreeMap<String, u64>,
     /// The drill's events, in order.
     pub timeline: Vec<(u64, String)>,
@@ -141,7 +141,7 @@ impl DynamoDbVerdict {
     }
 }
 
-/// Converts all writes, to the shared keys and of appended items, into a history of attempts.
+/// Converts the drill's writes, both updates of shared keys and appended items, into a history of write attempts.
 fn writes(history: &DynamoDbHistory) -> History {
     let on_keys = history.operations.iter().filter_map(|operation| {
         let outcome = match (operation.action, operation.answer) {

@@ -23,11 +23,11 @@ pub enum Reply {
     Found(Option<u64>),
     /// The call definitely had no effect.
     Failed(String),
-    /// A 500, or no answer in time: a write may have been done.
+    /// The call got a 500 or timed out, so a write may or may not have taken effect.
     Unknown(String),
 }
 
-/// A table of the drill's own: items under a string key, with one number each.
+/// A DynamoDB table created for one drill: items under a string key, with one number each.
 pub trait DrillTable: Send + Sync {
     /// Makes the table and waits until it is active.
     fn create(&self) -> Boxed<'_, anyhow::Result<()>>;
@@ -38,7 +38,7 @@ pub trait DrillTable: Send + Sync {
     /// Writes the value under the key, whatever is there. `client` names the connection.
     fn put<'a>(&'a self, client: u32, key: &'a str, value: u64) -> Boxed<'a, Reply>;
 
-    /// Writes the value if `expected` is there; none for no item.
+    /// Writes the value only if the key currently has the value `expected`; none means that the item must not exist.
     fn compare_and_set<'a>(
         &'a self,
         client: u32,

@@ -52,7 +52,7 @@ impl<'a> Story<'a> {
         self.note(workload, &text);
     }
 
-    /// Adds the region's events; `since` is the wall clock when the clients started.
+    /// Adds the region's events to the drill's timeline. `since` is the wall clock time at which the clients started.
     pub(crate) fn add_events(&mut self, since: UnixMillis, events: Vec<DrillEvent>) {
         let line = |event: DrillEvent| {
             (
@@ -63,7 +63,7 @@ impl<'a> Story<'a> {
         self.lines.extend(events.into_iter().map(line));
     }
 
-    /// All lines in the order of their times.
+    /// The lines of the drill's timeline, sorted by time.
     pub(crate) fn lines(mut self) -> Vec<(u64, String)> {
         self.lines.sort_by_key(|(at, _)| *at);
         self.lines

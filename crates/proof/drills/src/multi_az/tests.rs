@@ -1,4 +1,4 @@
-//! The drill against a region in memory.
+//! Tests the Multi-AZ drill against a mock region.
 
 use std::sync::Mutex;
 
@@ -10,7 +10,7 @@ use crate::target::DatabaseTarget;
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT};
 use crate::workload::{Session, WriteEnd};
 
-/// A region whose primary moves from a to b when a is lost.
+/// A mock region whose primary fails over from zone a to zone b.
 #[derive(Default)]
 struct Fake {
     rows: Mutex<Vec<WriteId>>,

@@ -26,7 +26,7 @@ const SAMPLE_EVERY: Duration = Duration::from_millis(25);
 /// A write that a read missed is polled again after a tenth of its age, within these bounds.
 const ASK_AGAIN_MIN: Duration = Duration::from_millis(1);
 const ASK_AGAIN_MAX: Duration = Duration::from_millis(20);
-/// How long a copy may take to catch up after the last write.
+/// How long a replica may take to catch up after the last test write.
 const READ_BACK_WITHIN: Duration = Duration::from_secs(60);
 const READ_BACK_EVERY: Duration = Duration::from_millis(200);
 
@@ -51,7 +51,7 @@ impl Part {
         }
     }
 
-    /// Reads all test writes back. A copy that may lag gets time to catch up.
+    /// Reads all test writes back. A replica that may lag gets time to catch up.
     async fn read_back(&self, history: &History) -> Result<Vec<WriteId>, String> {
         let catches_up = !self.promise.fresh_reads && self.promise.loses == Loses::Nothing;
         let deadline = Instant::now() + READ_BACK_WITHIN;
@@ -91,7 +91,7 @@ impl Probe {
             recorder: workload.recorder(),
             readings: readings.clone(),
         };
-        // The channel needs no bound: it holds at most the samples of one fault trial.
+        // The channel needs no bound: it holds at most the writes sampled during one injected fault.
         let (missed, to_chase) = mpsc::unbounded_channel();
         let mut readers = JoinSet::new();
         readers.spawn(client().sample(missed));
@@ -139,7 +139,7 @@ fn locked(readings: &Mutex<Readings>) -> MutexGuard<'_, Readings> {
     readings.lock().expect("no holder of the lock panics")
 }
 
-/// A write that a read has missed.
+/// An acknowledged test write that a read did not find.
 struct Missed {
     id: WriteId,
     acknowledged_us: u64,
@@ -204,7 +204,7 @@ impl ReadClient {
         }
     }
 
-    /// Whether the write is there; none if the read got no answer.
+    /// Reads one test write, and returns whether it is visible; none if the read got no response.
     async fn ask(&mut self, id: WriteId) -> Option<bool> {
         let began_us = self.recorder.now_us();
         let answer = async {

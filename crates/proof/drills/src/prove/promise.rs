@@ -31,7 +31,7 @@ pub struct Promise {
     pub fresh_reads: bool,
     /// Write availability during the fault.
     pub writes: Writes,
-    /// Whether a client may get an error.
+    /// Whether the service's guarantees allow a client to get an error during the fault.
     pub may_fail: bool,
 }
 

@@ -17,7 +17,7 @@ pub const COLUMNS: [&str; 8] = [
     "verdict",
 ];
 
-/// The clients' measurements. Times are microseconds.
+/// The measurements of one scenario's test clients. Times are microseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Measured {
     /// The longest time without an acknowledgement, from the fault on, on the database, shard or node that waited longest.
@@ -26,7 +26,7 @@ pub struct Measured {
     pub acknowledged: u64,
     /// Acknowledged writes that were missing at the end.
     pub lost: u64,
-    /// Whether the service allows such losses.
+    /// Whether the service's guarantees allow acknowledged writes to be lost.
     pub may_lose: bool,
     /// The number of reads that checked for a write right after its acknowledgement.
     pub reads: u64,
@@ -34,13 +34,13 @@ pub struct Measured {
     pub stale_reads: u64,
     /// Whether the service allows stale reads.
     pub may_be_stale: bool,
-    /// The time within which readers found 99 of 100 writes.
+    /// The 99th percentile of the time from a write's acknowledgement until a reader found it.
     pub lag_p99_us: u64,
     /// The longest time until a reader found a write.
     pub lag_max_us: u64,
 }
 
-/// The outcome of one row of the report.
+/// The outcome of one scenario of `quorate prove`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RowVerdict {
@@ -63,11 +63,11 @@ pub struct RowReport {
     fault: &'static str,
     /// The clients' measurements; none if the scenario was not run.
     pub measured: Option<Measured>,
-    /// The row's outcome.
+    /// The scenario's outcome.
     pub verdict: RowVerdict,
-    /// Which promises broke, or why the row was not run.
+    /// The guarantees that the scenario violated, or why it was not run.
     pub reasons: Vec<String>,
-    /// Further measurements.
+    /// Further measurements of the scenario, as footnotes to the results table.
     pub notes: Vec<String>,
 }
 
@@ -104,13 +104,13 @@ impl RowReport {
         self.row
     }
 
-    /// Records a broken promise.
+    /// Records a violated guarantee, described by `sentence`.
     pub fn broke(&mut self, sentence: String) {
         self.verdict = RowVerdict::Broken;
         self.reasons.push(sentence);
     }
 
-    /// The texts under [`COLUMNS`].
+    /// The cells of this scenario's row in the results table, in the order of [`COLUMNS`].
     #[must_use]
     pub fn cells(&self) -> [String; 8] {
         let share =
@@ -149,16 +149,16 @@ pub(super) fn span(us: u64) -> String {
 /// The complete results of `quorate prove`.
 #[derive(Debug, Clone, Serialize)]
 pub struct Proof {
-    /// A sentence that names the program, the machine and the date of this `quorate prove` run.
+    /// A sentence that names the executable, the machine and the date of this execution of `quorate prove`.
     pub setting: String,
-    /// The overall verdict: broken if any row is broken, otherwise not run if any row was not run.
+    /// The overall verdict: broken if any scenario violated a guarantee, otherwise not run if any scenario was not run.
     pub verdict: RowVerdict,
     /// The rows' results, in display order.
     pub rows: Vec<RowReport>,
 }
 
 impl Proof {
-    /// Orders the rows, and sums up their verdicts.
+    /// Sorts the scenarios' results, and combines their verdicts into an overall one.
     #[must_use]
     pub fn new(setting: String, mut rows: Vec<RowReport>) -> Proof {
         rows.sort_by_key(RowReport::row);
@@ -192,7 +192,7 @@ impl Proof {
         }
     }
 
-    /// The notes below the table.
+    /// The footnotes below the results table of `quorate prove`.
     #[must_use]
     pub fn footnotes(&self) -> Vec<String> {
         let mut measured = self.rows.iter().filter_map(|row| row.measured);

@@ -8,7 +8,7 @@ use super::promise::{Loses, Promise, Writes};
 /// A scenario of `quorate prove`, in the order of its table's rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Row {
-    /// A Multi-AZ instance, read through its endpoint.
+    /// The scenario of a Multi-AZ DB instance, read through its endpoint.
     MultiAz,
     /// The Multi-AZ instance, read through a read replica.
     ReadReplica,
@@ -24,13 +24,13 @@ pub enum Row {
     AuroraReader,
     /// A global cluster in two regions, in a switchover.
     GlobalDatabase,
-    /// A table, read with `ConsistentRead`.
+    /// The scenario of a DynamoDB table, read with `ConsistentRead`.
     DynamoDbStrong,
     /// The DynamoDB table, with eventually consistent reads.
     DynamoDbEventual,
     /// A global table, written in each region and read in the other.
     GlobalTable,
-    /// A Redis group whose writers wait for a replica.
+    /// The scenario of a Redis replication group whose writers send `WAIT` for a replica.
     RedisGroup,
     /// The Redis group without `WAIT`, read through its reader endpoint.
     RedisNoWait,
@@ -63,7 +63,7 @@ impl Row {
         Row::Memcached,
     ];
 
-    /// The word on the command line and in JSON.
+    /// The scenario's name on the command line and in JSON.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {

@@ -16,9 +16,9 @@ use super::report::RowReport;
 use super::row::Row;
 use super::verify::{ProbeTimes, verify};
 
-/// A service that acknowledges nothing for this long has broken its promise.
+/// The deadline for a service to acknowledge writes again. Missing it violates the availability guarantee.
 const WRITES_WITHIN: Duration = Duration::from_secs(60);
-/// The minimum time for observing that writes block. It is longer than a failover takes.
+/// The minimum time for which a test checks that writes block during a fault. It is longer than a failover takes.
 const WAIT_FOR_MIN: Duration = Duration::from_secs(5);
 
 /// A set of scenarios whose clients are running, to be measured under one fault.
@@ -52,11 +52,11 @@ impl Trial {
         self.rows.retain(|(other, _)| *other != row);
     }
 
-    /// Runs the trial. `strike` injects the fault, `mend` restores enough for writes to resume, and `recover` waits until every
-    /// copy is back.
+    /// Measures the scenarios under one fault. `strike` injects it, `mend` restores enough for writes to resume, and `recover`
+    /// waits until every replica is back.
     ///
     /// # Errors
-    /// When the fault cannot be injected or mended. A failed recovery is a broken promise.
+    /// When the fault cannot be injected or healed. A failed recovery counts as a violated guarantee instead.
     pub async fn run(
         mut self,
         strike: impl Future<Output = anyhow::Result<()>>,
@@ -97,8 +97,8 @@ impl Trial {
         }
     }
 
-    /// Waits, up to a timeout, for an acknowledged write on each probe whose write guarantee matches `is_due`. The checker
-    /// evaluates the operation history later.
+    /// Waits, up to a timeout, for an acknowledged write on each tested database whose write guarantee matches `is_due`. Missing
+    /// ones are detected later, from the recorded operations.
     async fn await_writes(&self, is_due: fn(Writes) -> bool) {
         let due = self.probes().filter(|p| is_due(p.promise().writes));
         let workloads = due.map(|probe| &probe.workload);

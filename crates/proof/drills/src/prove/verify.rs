@@ -11,7 +11,7 @@ use super::promise::{Loses, Promise, Writes};
 use super::report::{Measured, RowReport, span};
 use super::row::Row;
 
-/// The times of a fault trial's steps, counted from when the workload began.
+/// The times at which a fault was injected and healed, counted from when the workload began.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct ProbeTimes {
     /// The time just before the fault was injected.
@@ -20,7 +20,7 @@ pub(super) struct ProbeTimes {
     pub(super) down_us: u64,
     /// The time just before the fault was healed.
     pub(super) mend_us: u64,
-    /// When the wait for writes to resume after the fault ended.
+    /// When the test stopped waiting for writes to resume, after the fault was healed.
     pub(super) mended_us: u64,
     /// The time just before the clients were stopped.
     pub(super) end_us: u64,
@@ -184,7 +184,8 @@ impl Observed {
             .then(|| format!("{writes} writes and {reads} reads failed"))
     }
 
-    /// A footnote for a row: it explains a write outage whose length the fault trial chose, or a guarantee that has no column.
+    /// A footnote for a scenario's results: it explains a write outage whose length the test chose, or a guarantee that has no
+    /// column.
     fn note(&self, parts: &[Observed]) -> Option<String> {
         let ProbeTimes {
             down_us, mend_us, ..

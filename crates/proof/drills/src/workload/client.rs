@@ -80,7 +80,7 @@ pub trait Session: Send {
 
 /// One connection that reads. It is not used again after an error.
 pub trait Reader: Send {
-    /// Whether the write is there. Bounded in time by the implementation.
+    /// Whether the test write with this id is visible. The implementation must bound its time.
     fn has(&mut self, id: WriteId) -> Boxed<'_, anyhow::Result<bool>>;
 }
 

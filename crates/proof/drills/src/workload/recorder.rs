@@ -8,7 +8,7 @@ use quorate_oracle::ledger::{Attempt, History, Outcome};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// Collects attempts on one monotonic clock.
+/// Records the test clients' write attempts, timed on one monotonic clock.
 #[derive(Debug)]
 pub(crate) struct Recorder {
     start: Instant,
@@ -53,7 +53,7 @@ impl Recorder {
         }
     }
 
-    /// Follows the write that was acknowledged last, with the time of its acknowledgement.
+    /// Subscribes to the most recently acknowledged write, with the time of its acknowledgement.
     pub(crate) fn latest(&self) -> watch::Receiver<Option<(WriteId, u64)>> {
         self.latest.subscribe()
     }

@@ -1,4 +1,4 @@
-//! Running the clients.
+//! Runs a drill's writing clients.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use tokio::task::JoinSet;
 use crate::workload::client::{Ledger, Session};
 use crate::workload::recorder::Recorder;
 
-/// How the clients behave.
+/// The number and pacing of a drill's writing clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WorkloadConfig {
-    /// How many write at the same time; 1 to 10,000.
+    /// The number of clients that write concurrently; 1 to 10,000.
     pub clients: u32,
     /// Pause of a client between two writes.
     pub pause: Duration,
@@ -116,7 +116,7 @@ impl Writer {
         }
     }
 
-    /// Connects, however often that takes; none when told to stop.
+    /// Connects, retrying until that succeeds. None if the client is told to stop first.
     async fn connect(&mut self) -> Option<Box<dyn Session>> {
         let mut backoff = self.config.backoff_min;
         loop {

@@ -24,11 +24,11 @@ use quorate_rds::model::{Instance, Status};
 
 use crate::drill::{LiveRegion, LiveTable};
 
-/// Longest wait for an answer: above any failover.
+/// Timeout for a request's response. It exceeds any failover.
 const ANSWER_WITHIN: Duration = Duration::from_secs(15);
 const SET: &[u8] = b"*3\r\n$3\r\nSET\r\n$5\r\ndrill\r\n$1\r\n1\r\n";
 
-/// The region of the drill, with what was made in it.
+/// A drill's live region, with the resources that the drill created in it.
 pub struct LiveResources {
     region: LiveRegion,
     layout: Layout,

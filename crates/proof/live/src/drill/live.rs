@@ -26,7 +26,7 @@ const DATABASE: &str = "drill";
 const READY_WITHIN: Duration = Duration::from_secs(180);
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
-/// A region that runs on a data folder, and the instance that a drill makes in it.
+/// A running region, and the DB instance that a drill creates in it.
 pub struct LiveRegion {
     region: GatewayRegion,
     api: ApiClient,
@@ -38,7 +38,7 @@ pub struct LiveRegion {
 }
 
 impl LiveRegion {
-    /// Reaches the first region of a data folder.
+    /// Connects to the first region of the `quorate up` that runs on a data folder.
     pub fn open(
         layout: &Layout,
         config: &Config,
@@ -77,7 +77,7 @@ impl LiveRegion {
         self.region.remote.catalog()
     }
 
-    /// Where clients reach an endpoint.
+    /// The socket address at which clients reach an endpoint.
     pub fn at(&self, endpoint: EndpointAddress) -> SocketAddr {
         endpoint.on(self.endpoint_address)
     }
@@ -114,7 +114,7 @@ impl LiveRegion {
         }
     }
 
-    /// Asks for an Aurora cluster whose members are called `ID-1`, `ID-2` and so on.
+    /// Requests the creation of an Aurora cluster whose instances are called `ID-1`, `ID-2` and so on.
     pub(crate) async fn create_cluster(&self, id: &str, members: u32) -> anyhow::Result<()> {
         let database = [
             ("MasterUsername", MASTER),
@@ -152,7 +152,8 @@ impl LiveRegion {
         Ok(())
     }
 
-    /// Asks for a Redis group with automatic failover; `shape` says how many members it has.
+    /// Requests the creation of a Redis replication group with automatic failover. `shape` holds the request parameters that set
+    /// its size.
     pub(crate) async fn create_group(
         &self,
         id: &str,
@@ -197,7 +198,7 @@ impl LiveRegion {
         self.ready(id, is_ready).await
     }
 
-    /// Asks for an instance with these further settings.
+    /// Requests the creation of a DB instance with these further request parameters.
     pub(crate) async fn create_instance(
         &self,
         id: &str,

@@ -1,4 +1,4 @@
-//! A region of a drill's own: made for it, and removed after it.
+//! A temporary region, created for one drill and removed after it.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -15,7 +15,7 @@ use quorate_installation::region_setup::make_open_folder;
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_EVERY: Duration = Duration::from_millis(50);
 
-/// A `quorate up` on a folder of its own. It ends with this process, however that ends, and removes the folder.
+/// A `quorate up` process on a temporary data folder. It exits with this process, however that ends, and removes the folder.
 pub struct OwnRegion {
     folder: PathBuf,
     up: Child,
@@ -77,7 +77,7 @@ impl OwnRegion {
         Ok(own)
     }
 
-    /// The folder that it runs on.
+    /// The layout of the temporary region's data folder.
     pub fn layout(&self) -> anyhow::Result<Layout> {
         Layout::new(Some(self.folder.clone()))
     }

@@ -31,7 +31,7 @@ fn is_available(instance: &Instance) -> bool {
 }
 
 impl LiveRegions {
-    /// Reaches both regions.
+    /// Connects to the first two regions of the `quorate up` that runs on a data folder.
     pub fn open(
         layout: &Layout,
         config: &Config,

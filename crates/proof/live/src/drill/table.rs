@@ -17,7 +17,7 @@ use quorate_installation::layout::Layout;
 use quorate_installation::reach::GatewayRegion;
 use quorate_oracle::WriteId;
 
-/// Longest wait for an answer: longer than the API looks for a leader and waits for a quorum.
+/// Timeout for a DynamoDB call. It exceeds the time that the server spends finding a leader and waiting for a quorum.
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a table may take to become active.
 const ACTIVE_WITHIN: Duration = Duration::from_secs(60);
@@ -36,7 +36,7 @@ pub struct LiveTable {
 }
 
 impl LiveTable {
-    /// Reaches the first region of a data folder.
+    /// Connects to the first region of the `quorate up` that runs on a data folder.
     pub fn open(layout: &Layout) -> anyhow::Result<LiveTable> {
         LiveTable::named(layout, layout.pick_region(None)?, LiveTable::fresh_name())
     }
@@ -129,7 +129,7 @@ impl LiveTable {
         self.wait_active().await
     }
 
-    /// Its provisioned write units.
+    /// The table's provisioned write capacity units.
     pub async fn write_capacity(&self) -> anyhow::Result<usize> {
         let mut described = self
             .api
@@ -255,7 +255,7 @@ impl DrillTable for LiveTable {
                 .catalog()
                 .list::<quorate_dynamodb::model::TableRecord>()
                 .await?;
-            // One poll can meet an election, or a leader that is too busy to answer in time.
+            // Retry the query for the partition's leader: it can meet an election, or a leader that is too busy to answer in time.
             let deadline = tokio::time::Instant::now() + TIMEOUT;
             loop {
                 if let Some(leader) = self.calls.leader_of(&self.name).await? {

@@ -26,7 +26,7 @@ pub struct TableLedger {
 }
 
 impl TableLedger {
-    /// Creates an empty set of test writes, which is read back through `reads`.
+    /// Creates an empty set of test writes, which go to the table `writes` and are read back from the table `reads`.
     pub fn new(
         writes: &Arc<LiveTable>,
         reads: &Arc<LiveTable>,

@@ -12,7 +12,7 @@ use super::Prover;
 use super::stage::Stage;
 use crate::drill::{LiveGlobalTable, TableLedger};
 
-/// Runs the global table's fault trial in two regions, and reports its result.
+/// Runs the global table scenario of `quorate prove` in two regions, and reports its result.
 pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
     let row = Row::GlobalTable;
     let table = LiveGlobalTable::create(&stage.layout).await?;
@@ -21,7 +21,7 @@ pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
         clients: 2,
         cut: prover.phase,
     };
-    // Run the conflict drill first, because it needs an empty table.
+    // Run the drill of conflicting writes first, because it needs an empty table.
     let conflicts = run_global(&table, drill, &|_, _| {}).await?;
     prover.tell(&format!("clients write: {row}"));
     let replicas = table.replicas();

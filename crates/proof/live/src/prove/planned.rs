@@ -1,4 +1,4 @@
-//! The scenarios that test a planned change, such as a switchover. Each runs in its own fault trial.
+//! The scenarios of `quorate prove` that test a planned change, such as a switchover. Each is measured separately.
 
 use std::time::Duration;
 

@@ -30,7 +30,7 @@ pub struct Prover {
 }
 
 impl Prover {
-    /// `phase` is how long clients work before each fault, during it and after it.
+    /// Creates the runner of `quorate prove`. `phase` is how long clients work before each fault, during it and after it.
     pub fn new(
         config: Config,
         config_path: Option<PathBuf>,
@@ -85,7 +85,7 @@ impl Prover {
         Ok(())
     }
 
-    /// The reports, in the order of the rows.
+    /// The scenarios' reports, in the order of the results table.
     pub fn into_reports(self) -> Vec<RowReport> {
         self.reports.into_inner().into_values().collect()
     }
@@ -155,7 +155,7 @@ impl Prover {
         self.report(open.map(|row| RowReport::not_run(row, why.clone())));
     }
 
-    /// Tells the progress on standard error, so that standard output is the result alone.
+    /// Prints a progress line on standard error, so that standard output holds only the result.
     pub(super) fn tell(&self, line: &str) {
         let seconds = self.began.elapsed().as_secs();
         let _ = writeln!(std::io::stderr(), "{seconds:>4} s  {line}");

@@ -50,7 +50,7 @@ impl Service {
         })
     }
 
-    /// Its identifier, with which those of its members begin.
+    /// The test resource's identifier, which is also the prefix of its members' identifiers.
     fn id(self, stage: &Stage) -> &str {
         match self {
             Service::Table => stage.table.name(),
@@ -63,7 +63,7 @@ impl Service {
         }
     }
 
-    /// Asks for the resource. Its engines start afterwards.
+    /// Requests the creation of the test resource. Its engines start afterwards.
     pub(super) async fn create(self, stage: &Stage) -> anyhow::Result<()> {
         let region = &stage.region;
         let id = self.id(stage);

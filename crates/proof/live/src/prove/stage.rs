@@ -55,7 +55,7 @@ impl Stage {
         Ok(())
     }
 
-    /// Starts the nodes that an unfinished fault trial left down, and waits for their copies.
+    /// Starts the nodes that an interrupted scenario left down, and waits until their replicas have recovered.
     pub(super) async fn revive(&self) -> anyhow::Result<()> {
         let mut down = ask_control(&self.layout, &ZoneAction::List).await?;
         down.retain(|row| row.pid.is_none());
@@ -68,7 +68,7 @@ impl Stage {
         self.whole().await
     }
 
-    /// Waits until all nodes are up and all copies are in sync.
+    /// Waits until all nodes are up and all replicas of the data are in sync.
     pub(super) async fn whole(&self) -> anyhow::Result<()> {
         let deadline = Instant::now() + WHOLE_WITHIN;
         loop {

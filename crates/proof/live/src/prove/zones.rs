@@ -1,4 +1,4 @@
-//! The scenarios whose fault is a zone failure. Those whose primaries are in the same zone share one trial.
+//! The scenarios whose fault is a zone failure. Those whose primaries are in the same zone share one injected failure.
 
 use std::collections::BTreeSet;
 
@@ -101,7 +101,7 @@ async fn lose_zone(
         probed.push((*row, parts(stage, *row, zone).await?));
     }
     let mut trial = Trial::begin(probed, prover.phase).await?;
-    // A fault that misses the leader proves nothing. Such a scenario is retried in another trial.
+    // A zone failure that misses a resource's leader proves nothing. Such a scenario is repeated with another zone failure.
     let hit = led_from(stage, rows, zone).await?;
     for row in rows.iter().filter(|row| !hit.contains(row)) {
         trial.leave_out(*row);
@@ -118,13 +118,14 @@ async fn lose_zone(
     Ok(())
 }
 
-/// Kills the zone of Aurora's writer and one more node, which leaves three copies of six. The node returns first.
+/// Kills the zone of Aurora's writer and one more node, which leaves three of the volume's six copies. That node is restarted
+/// before the zone.
 async fn lose_zone_and_copy(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
     let row = Row::AuroraThreeCopies;
     let zone = leading_zones(stage, row).await?.pop();
     let zone = zone.context("the cluster has no writer")?;
     let members = Service::Aurora.members(stage).await?;
-    // Pick a non-voter, or the catalog would lose its quorum too. Prefer a node without a reader.
+    // Pick a node that is no Raft voter, or the catalog would lose its quorum too. Prefer a node without an Aurora reader.
     let nodes = stage.region.status().await?.nodes.into_iter();
     let node = nodes
         .filter(|node| node.zone != zone && !node.voter)

@@ -8,8 +8,8 @@ use quorate_volume::protocol::{Cut, CutHistory, VolumeEpoch};
 use super::Breach;
 use crate::ledger::Acknowledged;
 
-/// Checks that no recovery lost an acknowledged write. `decided` holds the truncation history that each recovery decided on, with
-/// its epoch.
+/// Checks that no recovery lost an acknowledged write. `decided` holds each recovery's epoch, with the log truncations that it
+/// decided on.
 pub(crate) fn acknowledged_is_kept<'a>(
     acknowledged: Acknowledged,
     decided: impl IntoIterator<Item = (&'a VolumeEpoch, &'a CutHistory)>,

@@ -1,4 +1,4 @@
-//! A copy's invariants: its LSN chain is unbroken, it holds no void record, and its promised epoch never decreases.
+//! Checks a volume segment's invariants: its log has no gaps, it holds no truncated record, and its promised epoch never decreases.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ fn chain_end(base: Lsn, records: &BTreeMap<Lsn, Record>) -> Lsn {
     end
 }
 
-/// Checks a copy's invariants. `promised` is the highest epoch that the node has promised in a reply.
+/// Checks the invariants of one volume segment. `promised` is the highest epoch that its node has promised in a reply.
 pub(crate) fn copy_is_sound(
     state: &SegmentState,
     base: Lsn,

@@ -7,8 +7,8 @@ use quorate_volume::protocol::{Cut, CutHistory, GroupIndex, Lsn};
 use super::Breach;
 use crate::ledger::Made;
 
-/// Checks that `after` has the truncation points of `before` plus one, minus those that the new one covers, and that VDL does not
-/// fall.
+/// Checks that the log truncations `after` are those of `before` plus one, minus those that the new one covers. Also checks that
+/// the durable LSN (VDL) does not fall.
 pub(crate) fn line_is_kept(before: &CutHistory, after: &CutHistory) -> Result<(), Breach> {
     let Some(own) = after.last() else {
         return Err(Breach::Line("a recovery without a cut".into()));
@@ -20,8 +20,8 @@ pub(crate) fn line_is_kept(before: &CutHistory, after: &CutHistory) -> Result<()
     Ok(())
 }
 
-/// Checks that each record up to the last recovery's truncation point came from the writer that the truncation history names, and
-/// follows its predecessor in its group. That point must be a consistency point.
+/// Checks that the log is gapless up to the last recovery's truncation point, which must be a consistency point. Each record must
+/// come from the writer whose LSN range it is in, and follow its predecessor in its protection group.
 pub(crate) fn log_is_whole(history: &CutHistory, made: &BTreeMap<Lsn, Made>) -> Result<(), Breach> {
     let fail = |why: String| Err(Breach::NotAPrefix(format!("{why} by {history:?}")));
     let cuts = history.cuts();

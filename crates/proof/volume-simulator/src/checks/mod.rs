@@ -17,7 +17,7 @@ pub(crate) use pages::page_is_right;
 pub enum Breach {
     /// A recovery truncated records that a writer of an older epoch acknowledged, before or afterwards.
     Lost {
-        /// The writer that had acknowledged.
+        /// The epoch of the writer that had acknowledged the lost records.
         writer: VolumeEpoch,
         /// The highest acknowledged LSN.
         acknowledged: Lsn,
@@ -30,7 +30,7 @@ pub enum Breach {
     ViewBehind {
         /// The highest acknowledged LSN.
         acknowledged: Lsn,
-        /// The read view's read point.
+        /// The LSN at which the reader's snapshot of the volume was opened.
         view: Lsn,
     },
     /// A recovery's list of log truncation points does not extend the previous recovery's.
@@ -39,11 +39,11 @@ pub enum Breach {
     NotAPrefix(String),
     /// A page differs from the result of replaying its records.
     WrongPage(String),
-    /// A copy broke one of its invariants.
+    /// A volume segment broke one of its invariants.
     Copy(String),
     /// A writer's volume durable LSN (VDL) decreased.
     Fell {
-        /// The writer.
+        /// The epoch of the writer whose durable LSN decreased.
         writer: VolumeEpoch,
         /// The previous VDL.
         from: Lsn,

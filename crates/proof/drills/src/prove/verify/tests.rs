@@ -7,7 +7,8 @@ use crate::RowVerdict;
 
 const SECOND: u64 = 1_000_000;
 
-/// A write and a read each second, named by that second. The fault lasts from 10 to 20, and the trial ends at 30.
+/// Builds observations with a write and a read each second, each identified by that second. The fault lasts from second 10 to 20,
+/// and the test ends at 30.
 fn calm(promise: Promise) -> Observed {
     let attempt = |at: u64| Attempt {
         id: WriteId(at),
