@@ -41,7 +41,7 @@ use crate::{
 pub(crate) const META_SUFFIX: &str = ".meta";
 const DATA_SUFFIX: &str = ".data";
 
-/// Named immutable objects. Clones share connections and cost nothing.
+/// A handle on the backup archive, a store of named immutable objects. Clones are cheap, and share connections.
 #[derive(Clone)]
 pub struct Archive {
     inner: Arc<Inner>,
@@ -218,8 +218,8 @@ impl Archive {
         }
     }
 
-    /// Commits an object by creating its metadata file, once its data is durable. Deletes the data if another writer took the
-    /// name or the bucket failed its check. Keeps the data if the outcome is unknown.
+    /// Commits an object by creating its metadata file, once its data is durable. Deletes the data if another writer took the name,
+    /// or the bucket failed its health check. Keeps the data if the outcome is unknown.
     pub(crate) async fn claim(
         &self,
         name: &ObjectName,
@@ -327,7 +327,7 @@ impl Archive {
         }
     }
 
-    /// Returns the result of a folder operation. A device error makes the archive read-only.
+    /// Passes through the result of an operation on the archive's local folder. A device error makes the archive read-only.
     pub(crate) fn checked<T>(&self, result: Result<T, ArchiveError>) -> Result<T, ArchiveError> {
         result.inspect_err(|error| self.poison_if_device(error))
     }

@@ -1,4 +1,4 @@
-//! Every limit of the archive, by name.
+//! The archive's size limits, timeouts and retry settings.
 
 use std::time::Duration;
 
@@ -34,5 +34,5 @@ pub(crate) const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout of one request, including its body.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
-/// Maximum attempts to claim a name while S3 reports a conflicting write.
+/// Maximum attempts to create an object's metadata file while S3 reports a conflicting write.
 pub(crate) const CLAIMS_MAX: usize = 3;

@@ -32,17 +32,17 @@ pub fn is_bucket_name(text: &str) -> bool {
             .all(|c| c.is_ascii_alphanumeric() || ".-_".contains(c))
 }
 
-/// One bucket.
+/// A user's S3 bucket, or the local folder that stands in for it.
 pub struct Bucket {
     store: Box<dyn ObjectStore>,
-    /// The store as an S3 client; none for a folder.
+    /// The same bucket as an S3 client; none if it is a local folder.
     server: Option<AmazonS3>,
     name: String,
 }
 
 /// An S3 server that hosts users' buckets, separate from the archive's storage.
 pub struct BucketServer {
-    /// Its URL.
+    /// The S3 server's URL.
     pub endpoint: String,
     /// The region that requests are signed for.
     pub region: String,

@@ -5,7 +5,7 @@ use object_store::{ObjectStoreExt, PutPayload};
 
 use crate::{Archive, ArchiveError};
 
-/// Folder of the probe keys. They have no metadata files, so they do not count as objects.
+/// The folder of the health check's test keys. They have no metadata files, so they do not count as archive objects.
 const FOLDER: &str = "check";
 const PROBE: &[u8] = b"Quorate checks that this bucket works, and then removes this key.";
 
@@ -28,7 +28,7 @@ impl Archive {
         let written = self.store().put(&key, PutPayload::from_static(PROBE)).await;
         written.map_err(ArchiveError::store(format!("writing to {self}")))?;
         let flaw = self.find_flaw(&key).await;
-        // Failing to delete the probe is only a warning: backups still work in a bucket that forbids deletes.
+        // Failing to delete the test object is only a warning: backups still work in a bucket that forbids deletes.
         if let Err(error) = self.store().delete(&key).await {
             tracing::warn!(%key, %error, "a key cannot be removed from the archive");
         }
@@ -36,7 +36,7 @@ impl Archive {
         self.check_fit()
     }
 
-    /// Reads the probe and describes the first wrong answer of the server, if there is one.
+    /// Reads the bucket's test object, and describes the server's first wrong answer, if there is one.
     async fn find_flaw(&self, key: &Key) -> Result<Option<String>, ArchiveError> {
         // Test both a partial and a full range: some servers handle the two differently.
         for range in [8..24, 0..PROBE.len()] {

@@ -1,4 +1,4 @@
-//! Where the archive is, as the configuration says it. Credentials are no part of it.
+//! The archive's location, as the configuration gives it. It contains no credentials.
 
 use std::path::{Path, PathBuf};
 
@@ -15,13 +15,13 @@ use crate::{ArchiveError, ObjectName};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", try_from = "Places")]
 pub enum ArchiveConfig {
-    /// An absolute path; the folder is made when it is missing.
+    /// A local folder, by absolute path. It is created if it is missing.
     Folder(PathBuf),
     /// A bucket of S3, or of a server that speaks its API.
     S3(S3Config),
 }
 
-/// The raw configuration table. It accepts both locations, so that an error can name both.
+/// The raw `[archive]` configuration table. It accepts both a folder and a bucket, so that an error can name both.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Places {
@@ -48,7 +48,7 @@ impl TryFrom<Places> for ArchiveConfig {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct S3Config {
-    /// The bucket; it must be there.
+    /// The bucket's name. The bucket must exist.
     pub bucket: String,
     /// The region that requests are signed for.
     #[serde(default = "default_region")]
@@ -80,7 +80,7 @@ fn default_region() -> String {
 }
 
 impl ArchiveConfig {
-    /// Checks what can be checked without the disk and the network.
+    /// Validates the configuration, without accessing the disk or the network.
     ///
     /// # Errors
     /// [`ArchiveError::BadConfig`].

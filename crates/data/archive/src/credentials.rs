@@ -13,9 +13,9 @@ use crate::{ArchiveError, S3Config};
 /// An access key.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials {
-    /// Its id.
+    /// The access key id.
     pub access_key_id: String,
-    /// Its secret.
+    /// The secret access key.
     pub secret_access_key: String,
     /// The token of a temporary key.
     pub session_token: Option<String>,
@@ -95,7 +95,7 @@ pub(crate) fn sign_with(
 /// A file that is read for each request, so that its owner can renew the key.
 struct CredentialsFile {
     path: PathBuf,
-    /// The last key read, used while the file is being replaced.
+    /// The last access key that was read from the credentials file, used while the file is being replaced.
     last: Mutex<Arc<AwsCredential>>,
 }
 
@@ -172,7 +172,7 @@ fn refused(detail: String) -> ArchiveError {
     }
 }
 
-/// The settings of `[default]`, in order; what stands before the first section counts as well.
+/// The settings in a credentials file's `[default]` section, in order. Lines before the first section count too.
 fn default_section(text: &str) -> Vec<(&str, &str)> {
     let mut is_default = true;
     let mut values = Vec::new();

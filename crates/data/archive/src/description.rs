@@ -50,7 +50,7 @@ struct Written {
     crc32: u32,
 }
 
-/// Prefix of a data id whose next eight hex digits identify its writer. Older releases treat such an id like any other.
+/// The prefix of a data file's id whose next eight hex digits identify its writer. Older releases treat such an id like any other.
 const MARKED: &str = "0b1ec7ed";
 
 impl DataId {

@@ -54,7 +54,7 @@ pub(crate) fn stored_bytes(plain_bytes: u64, is_encrypted: bool) -> u64 {
         }
 }
 
-/// Encrypts the part that begins at `at`, the start of a chunk.
+/// Encrypts the part of an object that begins at offset `at`, which must be the start of an encryption chunk.
 pub(crate) fn encrypt_part(cipher: &Cipher, at: u64, part: &[u8]) -> Bytes {
     let mut out = Vec::with_capacity(stored_bytes(part.len() as u64, true) as usize);
     for (number, chunk) in (at / CHUNK..).zip(part.chunks(CHUNK_BYTES)) {
@@ -104,7 +104,7 @@ impl Archive {
             return Ok(false);
         }
         let is_replaced = old.key.is_none() && self.replace(name, &old, key).await?;
-        // Deletes the plaintext, even if an interrupted earlier attempt left it.
+        // Delete the object's unencrypted data file, even if an interrupted earlier attempt left it behind.
         if let Some(plain) = self.described(name).await?.replaces {
             self.sync_way(&self.description_key(name)).await?;
             match self.store().delete(&self.data_key(name, &plain)).await {
@@ -137,7 +137,7 @@ impl Archive {
         self.upload(name, &data, &mut source).await?;
         let checked = async {
             self.sync_way(&data).await?;
-            // Verify first: the only other copy is about to be deleted.
+            // Verify the encrypted data first: the unencrypted original is about to be deleted.
             let mut written = self.read(name, &new).await?;
             while written.next().await?.is_some() {}
             Ok(self.description(name).await?.as_ref() == Some(old))

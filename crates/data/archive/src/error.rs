@@ -19,7 +19,7 @@ pub enum ArchiveError {
     /// A user's bucket is not there.
     #[error("The specified bucket does not exist: {place}")]
     NoBucket {
-        /// Its name, or the folder that would stand for it.
+        /// The bucket's name, or the folder that would stand in for it.
         place: String,
     },
     /// An object has this name already: objects never change.
@@ -79,7 +79,7 @@ pub enum ArchiveError {
     /// An invalid object name.
     #[error("`{name}` is not a valid object name: {why}")]
     BadName {
-        /// The text.
+        /// The invalid name.
         name: String,
         /// Why the name is invalid.
         why: &'static str,
@@ -95,7 +95,7 @@ pub enum ArchiveError {
     TooLarge {
         /// The object or listing that exceeds the limit.
         what: String,
-        /// The bound.
+        /// The limit that was exceeded.
         max: u64,
     },
     /// An OS error, or an unexpected response from S3.
@@ -148,7 +148,7 @@ impl ArchiveError {
     }
 }
 
-/// Whether an error says that the key is not there, and nothing worse (a missing bucket is worse).
+/// Whether an error means that only the key is missing. A missing bucket does not count.
 pub(crate) fn is_not_found(error: &object_store::Error) -> bool {
     matches!(error, object_store::Error::NotFound { .. })
         && !error.to_string().contains("NoSuchBucket")
@@ -225,8 +225,7 @@ fn chain<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn 
     std::iter::successors(Some(error), |error| inner(*error))
 }
 
-/// The next error of a chain. An `io::Error` that wraps another error names that one's source as its own, so the
-/// wrapped error itself would be left out.
+/// The next error of a source chain. An `io::Error`'s `source` skips the error that it wraps, so that one is fetched directly.
 fn inner<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a (dyn Error + 'static)> {
     match error
         .downcast_ref::<io::Error>()

@@ -113,7 +113,8 @@ impl Archive {
         Ok(())
     }
 
-    /// Fetches at most `length` bytes of an object, from `at` on. The caller checks the whole against the returned sum.
+    /// Fetches at most `length` bytes of an object, from `at` on. The caller must verify the whole object against the returned
+    /// checksum.
     ///
     /// # Errors
     /// As [`Archive::fetch_file`].

@@ -103,7 +103,7 @@ fn make_whole(folder: &Path) -> io::Result<()> {
     sync_folder(folder)
 }
 
-/// Syncs the folder that `path` is an entry of. One that another writer has removed needs no sync.
+/// Fsyncs the folder that contains `path`. A folder that another writer has removed needs no sync.
 pub(crate) fn sync_folder(path: &Path) -> io::Result<()> {
     let folder = path.parent().filter(|p| !p.as_os_str().is_empty());
     match File::open(folder.unwrap_or(Path::new("."))) {

@@ -12,7 +12,7 @@ use crate::name::ObjectName;
 /// How long an operation waits, just after startup, for the process to learn which objects it owns.
 const CONFIRMATION_WAIT: Duration = Duration::from_secs(10);
 
-/// A process's identity as a writer, and the set of objects that it may delete.
+/// A process's identity as a writer of the archive, and the set of archive objects that it may delete.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Owner {
     /// The id with which this process tags the archive objects that it stores, so that their owner is known.
@@ -32,7 +32,7 @@ impl Default for Owner {
 }
 
 impl Archive {
-    /// Sets the owner for this handle and all its clones.
+    /// Sets this process's identity as a writer and owner of archive objects, for this handle and all its clones.
     pub fn set_owner(&self, owner: Owner) {
         self.owner().send_replace(owner);
     }
@@ -44,7 +44,7 @@ impl Archive {
     pub async fn owned(&self) -> Result<BTreeSet<Option<u32>>, ArchiveError> {
         let mut owner = self.owner().subscribe();
         let known = owner.wait_for(|owner| owner.owns.is_ok());
-        // A timeout needs no handling: the owner's state is read below.
+        // A timeout needs no handling: the code below checks whether the objects' ownership is known.
         drop(tokio::time::timeout(CONFIRMATION_WAIT, known).await);
         let owns = self.owner().borrow().owns.clone();
         if owns.is_err() {

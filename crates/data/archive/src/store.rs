@@ -90,7 +90,8 @@ impl Archive {
         input: Input,
         doing: String,
     ) -> Result<ObjectInfo, ArchiveError> {
-        // A cheap check before gigabytes are uploaded. The later claim of the name is authoritative.
+        // Check cheaply that the name is free, before gigabytes are uploaded. The later conditional write of the metadata file is
+        // authoritative.
         if self.description(name).await?.is_some() {
             return Err(ArchiveError::AlreadyThere { name: name.clone() });
         }
@@ -210,7 +211,7 @@ impl Source {
         }
     }
 
-    /// The next [`PART_BYTES`] as they are stored; fewer at the end, none after it.
+    /// Reads the next [`PART_BYTES`] of an upload, in their stored form. Returns fewer at the end, and none after it.
     async fn next_part(&mut self) -> Result<Bytes, ArchiveError> {
         let part = match &mut self.input {
             Input::Object(parts) => parts.next().await?.unwrap_or_default(),

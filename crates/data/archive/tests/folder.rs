@@ -197,7 +197,7 @@ async fn torn_changed_and_missing_bytes_are_found() {
     fs::remove_file(&data).unwrap();
     let error = fetch().await;
     assert!(matches!(error, ArchiveError::Corrupt { .. }), "{error}");
-    // The target is as it was, and no temporary file is left.
+    // The failed download left the destination file unchanged, and no temporary file behind.
     assert_eq!(fs::read(&target).unwrap(), b"what was there");
     let left: Vec<_> = fs::read_dir(stage.folder.path()).unwrap().collect();
     assert_eq!(left.len(), 3, "{left:?}");
@@ -292,7 +292,7 @@ async fn a_removed_object_is_gone_and_may_be_removed_again() {
         assert!(matches!(error, ArchiveError::NotFound { .. }), "{error}");
     }
     assert!(!stage.root().join("x").exists(), "no empty folder stays");
-    // The name is free for other bytes.
+    // The object's name can be reused for other content.
     let source = stage.file("source", b"two");
     stage.archive.store_file(&object, &source).await.unwrap();
 }

@@ -13,18 +13,18 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
 
-/// A contiguous range of the archived log.
+/// A chain: a contiguous range of a database's archived log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogChain<P> {
-    /// When it was begun.
+    /// When this contiguous range of archived log was begun.
     pub since: UnixMillis,
-    /// The chain holds every write acknowledged before this time.
+    /// This range of archived log holds every write acknowledged before this time.
     pub until: UnixMillis,
-    /// The volume's number of protection groups at the chain's end; 1 for a database without them.
+    /// The Aurora volume's number of protection groups at the end of this range of archived log; 1 for other databases.
     pub groups: u32,
-    /// The chain's log files, grouped by archive folder, oldest first. Never empty.
+    /// The archived log files, grouped by archive folder, oldest first. Never empty.
     pub runs: Vec<LogRun<P>>,
-    /// Why the chain ended; none while it is open.
+    /// Why this contiguous range of archived log ended; none while it is still being appended to.
     pub ended: Option<String>,
 }
 
@@ -54,7 +54,7 @@ pub struct ArchivedFile<P> {
     pub end: P,
     /// Every write acknowledged before this time is at or below `end`.
     pub until: UnixMillis,
-    /// As [`LogChain::groups`].
+    /// The Aurora volume's number of protection groups at the file's end, as [`LogChain::groups`].
     pub groups: u32,
 }
 
@@ -72,13 +72,13 @@ impl<P> LogRun<P> {
 }
 
 impl<P: Copy + Default> LogChain<P> {
-    /// The log position just before the chain's first record.
+    /// The log position just before the first record of this range of archived log.
     #[must_use]
     pub fn after(&self) -> P {
         self.runs.first().map_or_else(P::default, |run| run.after)
     }
 
-    /// The log position at which the chain ends.
+    /// The log position at which this contiguous range of archived log ends.
     #[must_use]
     pub fn end(&self) -> P {
         self.runs.last().map_or_else(P::default, |run| run.end)
@@ -126,7 +126,8 @@ pub fn begin_chain<P: Copy>(
     true
 }
 
-/// Appends a file to the open chain. Returns false and changes nothing if the file is not contiguous with it.
+/// Appends a file to the range of archived log (chain) that is still open. Returns false and changes nothing if the file is not
+/// contiguous with it.
 #[must_use]
 pub fn add_file<P: Copy + Ord>(chains: &mut [LogChain<P>], file: &ArchivedFile<P>) -> bool {
     let Some(chain) = open_chain_mut(chains) else {
@@ -161,7 +162,7 @@ pub fn stand_idle<P>(chains: &mut [LogChain<P>], until: UnixMillis) -> bool {
     true
 }
 
-/// Ends the open chain, because the subsequent log is lost. False if no chain is open.
+/// Ends the range of archived log (chain) that is still open, because the subsequent log is lost. False if none is open.
 #[must_use]
 pub fn end_chain<P>(chains: &mut [LogChain<P>], why: &str) -> bool {
     let Some(chain) = open_chain_mut(chains) else {

@@ -41,7 +41,7 @@ pub enum PieceError {
     /// A log file was removed or replaced while it was being read.
     #[error("the server has removed {0} from its log")]
     Gone(String),
-    /// The file is corrupt, or is not a log piece of this format version.
+    /// The file is corrupt, or is not an archived log file of this format version.
     #[error("a piece of the log is damaged: {0}")]
     Damaged(String),
 }
@@ -49,7 +49,7 @@ pub enum PieceError {
 /// A byte range of one WAL or binlog file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Slice {
-    /// The file's name: relative, of plain parts.
+    /// The WAL or binlog file's name: a relative path that cannot leave its folder.
     pub file: String,
     /// The offset in the log file at which the byte range begins.
     pub at: u64,
@@ -72,7 +72,7 @@ pub struct PieceHeader {
     /// If a new primary's log begins here: the engine's position at which the previous primary's log was abandoned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_at: Option<u64>,
-    /// The byte ranges of log files that the piece holds, in log order.
+    /// The byte ranges of WAL or binlog files that this archived file holds, in log order.
     pub slices: Vec<Slice>,
 }
 
@@ -107,7 +107,7 @@ fn copy_slice(slice: &Slice, path: &Path, out: &mut impl Write) -> Result<(), Pi
     file.seek(SeekFrom::Start(slice.at)).map_err(&failed)?;
     let opened = file.metadata().map_err(&failed)?.ino();
     let copied = io::copy(&mut file.take(slice.bytes), out).map_err(&failed)?;
-    // Servers recycle old log files under new names.
+    // Check that the path still names the same inode: database servers recycle old log files under new names.
     let is_there = fs::metadata(path).is_ok_and(|now| now.ino() == opened);
     if copied == slice.bytes && is_there {
         Ok(())
@@ -118,7 +118,7 @@ fn copy_slice(slice: &Slice, path: &Path, out: &mut impl Write) -> Result<(), Pi
 
 /// A reader of one archived WAL or binlog file (piece).
 pub struct PieceReader {
-    /// The piece's metadata.
+    /// The archived log file's metadata.
     pub header: PieceHeader,
     from: GzDecoder<BufReader<File>>,
 }

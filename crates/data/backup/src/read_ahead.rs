@@ -11,14 +11,14 @@ const BLOCKS_MAX: usize = 8;
 /// A stream with its next blocks in memory. The thread ends with the stream, or at its next block once this is dropped.
 #[derive(Debug)]
 pub struct ReadAhead {
-    /// An empty block is the end.
+    /// The blocks that the background thread has read. An empty block marks the end of the stream.
     blocks: Receiver<io::Result<Vec<u8>>>,
     block: Cursor<Vec<u8>>,
     has_ended: bool,
 }
 
 impl ReadAhead {
-    /// Begins to read.
+    /// Starts reading the stream on a background thread.
     ///
     /// # Errors
     /// When no thread can be started.

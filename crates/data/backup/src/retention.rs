@@ -18,7 +18,7 @@ const DAY_MS: u64 = 24 * 3_600_000;
 /// A base backup in the archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Base<P> {
-    /// Its identifier.
+    /// The base backup's identifier.
     pub id: String,
     /// The log position after which replay starts.
     pub place: P,
@@ -103,7 +103,7 @@ fn horizon(retention_days: u32, now: UnixMillis) -> UnixMillis {
     UnixMillis(now.0.saturating_sub(u64::from(retention_days) * DAY_MS))
 }
 
-/// The base backups onto which a log chain can be replayed.
+/// The base backups onto which a contiguous range of archived log (chain) can be replayed.
 fn of_chain<'a, P: Copy + Default + Ord>(
     chain: &'a LogChain<P>,
     bases: &'a [Base<P>],
@@ -122,7 +122,7 @@ pub struct RestorePlan<P> {
     pub base: String,
     /// The log to replay. It may start before the base backup.
     pub runs: Vec<LogRun<P>>,
-    /// As [`LogChain::groups`].
+    /// The Aurora volume's number of protection groups that the restore needs, as [`LogChain::groups`].
     pub groups: u32,
 }
 
@@ -131,11 +131,11 @@ pub struct RestorePlan<P> {
 pub enum Unrestorable {
     /// No base backup with archived log exists yet.
     Nothing,
-    /// The target is before this earliest restorable time.
+    /// The restore's target time is before this earliest restorable time.
     TooEarly(UnixMillis),
-    /// The target is after this latest restorable time.
+    /// The restore's target time is after this latest restorable time.
     TooLate(UnixMillis),
-    /// The target falls between these two times, for which no log is archived.
+    /// The restore's target time falls between these two times, for which no log is archived.
     Gap(UnixMillis, UnixMillis),
 }
 
@@ -228,8 +228,8 @@ pub fn decide_expiry<P: Copy + Default + Ord>(
     for chain in chains {
         let own_bases = || of_chain(chain, bases).filter(|base| kept.contains(base.id.as_str()));
         let lowest = own_bases().map(|base| base.place).min();
-        // A log chain without writes since its base backup needs no log. Keep its last folder of files anyway: only the chain
-        // records the latest restorable time.
+        // If nothing was written since the base backup, a restore needs no archived log. Keep the log's last folder of files
+        // anyway: only its chain records the latest restorable time.
         let is_restorable = own_bases().any(|base| base.at <= chain.until);
         let is_open = chain.ended.is_none();
         let last = chain.runs.len().saturating_sub(1);

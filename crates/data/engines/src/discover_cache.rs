@@ -204,7 +204,7 @@ pub fn find_memcached(configured: &[PathBuf]) -> Result<Vec<MemcachedInstall>, E
     Ok(found)
 }
 
-/// Finds the executables with these names in an unpacked container image. Keeps those that this host's CPU can run.
+/// Finds the executables with these names in an unpacked container image. Fails if this host cannot run one of them.
 fn programs_inside(root: &EngineRoot, names: &[&str]) -> Result<Vec<PathBuf>, EngineError> {
     let places = ROOT_BINS.iter().map(Path::new);
     let programs = places.flat_map(|place| names.iter().map(|name| place.join(name)));

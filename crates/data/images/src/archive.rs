@@ -1,5 +1,5 @@
-//! Images in files: archives of the form that the Open Container Initiative lays down (`image-layout.md`), as skopeo, podman
-//! and Docker write them.
+//! Container images in files: archives in the Open Container Initiative's layout (`image-layout.md`), as skopeo, podman and Docker
+//! write them.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -18,7 +18,7 @@ use crate::unpack::{Image, Layer};
 const INDEX: &str = "index.json";
 /// Maximum size of a container image index or manifest. Real ones take a few kilobytes.
 const LIST_BYTES_MAX: u64 = 4 << 20;
-/// Maximum nesting of image indexes. An archive's index may point to a multi-architecture index.
+/// Maximum nesting of container image indexes. An archive's index may point to a multi-architecture index.
 const DEPTH_MAX: u32 = 3;
 /// The annotations that hold a container image's name: Docker's, then the standard one.
 const NAMES: [&str; 2] = [
@@ -32,7 +32,8 @@ struct Contents<'a> {
     files: BTreeMap<PathBuf, (u64, u64)>,
 }
 
-/// Finds the image for this host's processor in an archive. Its layers are read from there when it is unpacked.
+/// Finds the container image for this host's architecture in an OCI archive. Its layers are read from the archive when it is
+/// unpacked.
 ///
 /// # Errors
 /// [`ImageError::Archive`] when the archive has no matching image, or several; [`ImageError::Damaged`], [`ImageError::Io`].
@@ -116,7 +117,8 @@ impl Contents<'_> {
         Ok(bytes)
     }
 
-    /// Collects an index's images for this host's architecture, and notes which other architectures it offers.
+    /// Collects the container images in an OCI index that match this host's architecture, and notes which other architectures it
+    /// offers.
     fn collect(
         &self,
         list: &[u8],
@@ -144,7 +146,7 @@ impl Contents<'_> {
                     Some(processor) if processor == own_processor() => {
                         images.push(self.image(name, &entry.digest, &manifest)?);
                     }
-                    // Attestations are listed like images.
+                    // Skip entries without an architecture: build attestations are listed like container images.
                     None | Some("" | "unknown") => {}
                     Some(processor) => others.push(processor.to_owned()),
                 }

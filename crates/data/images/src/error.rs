@@ -1,9 +1,9 @@
-//! Image errors, with messages that say what to do next.
+//! Errors of pulling and unpacking container images, with messages that say what to do next.
 
 use std::io;
 use std::path::PathBuf;
 
-/// An image that cannot be had or unpacked.
+/// Why a container image cannot be fetched or unpacked.
 #[derive(Debug, thiserror::Error)]
 pub enum ImageError {
     /// The operating system refused something.
@@ -14,7 +14,7 @@ pub enum ImageError {
         /// The system's error.
         cause: io::Error,
     },
-    /// An invalid image reference.
+    /// An invalid container image reference.
     #[error("`{name}` is not a valid image name ({why}): use a name such as `postgres:17.4`")]
     Name {
         /// The requested name.
@@ -22,7 +22,7 @@ pub enum ImageError {
         /// Why the name is invalid.
         why: String,
     },
-    /// The registry did not give the image.
+    /// The container registry did not deliver the image.
     #[error("{name} cannot be fetched: {why}")]
     Registry {
         /// The container image.

@@ -1,4 +1,4 @@
-//! Fetches images from registries.
+//! Fetches container images from registries.
 
 use std::io;
 use std::path::Path;
@@ -17,17 +17,17 @@ use crate::checked::hex_of;
 use crate::error::ImageError;
 use crate::unpack::{Image, Layer, Progress};
 
-/// How long a registry may be silent.
+/// Timeout for a container registry that sends nothing.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 /// Maximum consecutive attempts without progress, as in Docker.
 const TRIES_MAX: u32 = 5;
 /// Initial retry backoff, which doubles with each attempt.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-/// Where images come from.
+/// The settings for pulling container images from registries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Registry {
-    /// The prefix for names without a `/`, as in `docker.io/library`.
+    /// The registry prefix for container image names without a `/`, as in `docker.io/library`.
     pub short_names: String,
     /// Name and password, for a registry that wants them.
     pub login: Option<(String, String)>,
@@ -117,7 +117,7 @@ impl Download<'_> {
             if self.bytes > bytes_most {
                 (tries, bytes_most) = (Tries::default(), self.bytes);
             }
-            // An error after the last byte means a digest mismatch, which resuming cannot fix.
+            // An error after the container image layer's last byte means a digest mismatch, which resuming cannot fix.
             if self.bytes >= self.layer.size || !tries.goes_on(&error).await {
                 return Err(refusal(self.image, &error));
             }
@@ -125,7 +125,8 @@ impl Download<'_> {
         file.flush().await.map_err(self.unwritten())
     }
 
-    /// Requests the rest of the layer once. The outer error is a local one, and the inner one comes from the registry.
+    /// Requests the rest of a container image layer once. The outer error is a local one, and the inner one comes from the
+    /// registry.
     async fn fetch_rest(
         &mut self,
         file: &mut File,
@@ -175,12 +176,12 @@ impl Download<'_> {
     }
 }
 
-/// Counts the tries that have failed in a row.
+/// Counts the consecutive failed download attempts.
 #[derive(Default)]
 struct Tries(u32);
 
 impl Tries {
-    /// Whether another try is worth it; if so, waits until it is due.
+    /// Whether to retry a download after this error. If so, waits for the backoff first.
     async fn goes_on(&mut self, error: &OciDistributionError) -> bool {
         let may_pass = match error {
             OciDistributionError::RequestError(_) | OciDistributionError::IoError(_) => true,

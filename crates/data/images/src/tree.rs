@@ -20,15 +20,15 @@ const WHITEOUT: &str = ".wh.";
 /// The name of an opaque whiteout entry, which hides all that lower layers have in its folder.
 const OPAQUE: &str = ".wh..wh..opq";
 
-/// How many links may be on the way to an entry, as in Linux.
+/// Maximum symlinks followed when resolving a tar entry's path, as in Linux.
 const LINKS_MAX: usize = 40;
 
-/// The folder into which layers are unpacked, with the state of the unpacking.
+/// The folder into which a container image's layers are unpacked, with the state of the unpacking.
 pub(crate) struct Tree {
     root: PathBuf,
-    /// Folder permissions, applied only after the last layer, since some would forbid writing.
+    /// Folder permissions, applied only after the container image's last layer, since some would forbid writing.
     modes: BTreeMap<PathBuf, u32>,
-    /// Paths that the current layer has added.
+    /// The paths that the current container image layer has added.
     fresh: BTreeSet<PathBuf>,
 }
 
@@ -43,7 +43,7 @@ impl Tree {
         })
     }
 
-    /// Applies one layer.
+    /// Unpacks one container image layer over the earlier ones.
     pub(crate) fn apply(&mut self, layer: impl Read) -> Result<(), ImageError> {
         self.fresh.clear();
         let broken = |e: io::Error| ImageError::Damaged(format!("a layer cannot be read: {e}"));
@@ -113,7 +113,7 @@ impl Tree {
                 let original = self.follow(&inside(&target(&entry)?)?)?;
                 fs::hard_link(self.root.join(original), &place)?;
             }
-            // Devices and pipes: an engine gets those of its host.
+            // Skip device nodes and FIFOs: an engine uses its host's.
             _ => return Ok(()),
         }
         self.fresh.insert(path);
@@ -152,7 +152,7 @@ impl Tree {
         Ok(at.join(path.file_name().unwrap_or_default()))
     }
 
-    /// Empties a folder of what older layers have put there.
+    /// Removes from a folder the entries that earlier container image layers put there.
     fn remove_older(&self, folder: &Path) -> io::Result<()> {
         let Some(found) = inspect(&self.root.join(folder))? else {
             return Ok(());
@@ -172,7 +172,7 @@ impl Tree {
         Ok(())
     }
 
-    /// Gives folders their permissions, those within others first.
+    /// Applies the folders' final permissions, innermost first.
     pub(crate) fn finish(self) -> Result<(), ImageError> {
         for (path, mode) in self.modes.iter().rev() {
             let path = self.root.join(path);

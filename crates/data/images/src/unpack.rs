@@ -16,12 +16,12 @@ use crate::tree::Tree;
 pub struct Image {
     /// The container image's name, as in `docker.io/library/postgres:17.4`; empty if unknown.
     pub name: String,
-    /// The digest of its manifest, which names those of its layers.
+    /// The digest of the container image's manifest, which lists its layers' digests.
     pub digest: String,
     pub(crate) layers: Vec<Layer>,
 }
 
-/// Where the bytes of a layer are.
+/// The location of a container image layer's bytes on this host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Layer {
     pub(crate) digest: String,
@@ -35,18 +35,18 @@ pub(crate) struct Layer {
 pub enum Progress {
     /// Bytes of a layer have come from the registry.
     Fetched {
-        /// The layer, from 1 on.
+        /// The number of the container image's layer, counted from 1.
         layer: usize,
         /// The number of layers.
         of: usize,
-        /// Its bytes so far.
+        /// The layer's bytes downloaded so far.
         bytes: u64,
         /// The layer's total size in bytes.
         size: u64,
     },
     /// A layer begins to be unpacked.
     Unpacking {
-        /// The layer, from 1 on.
+        /// The number of the container image's layer, counted from 1.
         layer: usize,
         /// The number of layers.
         of: usize,
@@ -54,7 +54,7 @@ pub enum Progress {
 }
 
 impl Layer {
-    /// A layer that has a file of its own.
+    /// A container image layer that is stored in a file of its own.
     pub(crate) fn in_file(described: &OciDescriptor, file: PathBuf) -> Layer {
         Layer {
             digest: described.digest.clone(),

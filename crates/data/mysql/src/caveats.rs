@@ -25,7 +25,7 @@ const UNGRANTED: &str = "SELECT 1 FROM mysql.proc p JOIN mysql.user u ON CONCAT(
 /// A way in which replicas may differ from their source. Shown as a sentence for users.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Caveat {
-    /// A table uses the MEMORY storage engine, whose rows a replica's base copy lacks.
+    /// A table uses the MEMORY storage engine.
     MemoryTable,
     /// MariaDB: a table is versioned by transaction ids.
     VersioningByTransaction,

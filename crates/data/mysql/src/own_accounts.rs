@@ -154,8 +154,8 @@ async fn restore_shared_accounts(
     server: &RunningMysql,
     want: &Bootstrap,
 ) -> Result<(), EngineError> {
-    // Drop the local root and anonymous accounts that a dump may have imported. They often have no password, and clients that
-    // Quorate's proxy on this host forwards count as local.
+    // Drop the local root and anonymous accounts that a dump may have imported. They often have no password, and clients that an
+    // endpoint gateway on this host forwards count as local.
     let local = "SELECT CAST(User AS CHAR), CAST(Host AS CHAR) FROM mysql.user \
                  WHERE User IN ('root', '') AND Host IN ('localhost', '127.0.0.1', '::1')";
     for row in server.ask(DOING, local).await? {

@@ -237,8 +237,8 @@ impl PostgresConfig {
             format!("hostssl all         {REPLICATION_ROLE}  all cert"),
             format!("host    all         {ADMIN_ROLE},{REPLICATION_ROLE} all reject"),
             format!("host    replication {ADMIN_ROLE},{REPLICATION_ROLE} all reject"),
-            // Quorate's proxies try to log in as `rdsprobe` to see whether the server accepts connections. That role does not
-            // exist.
+            // Quorate's endpoint gateways try to log in as `rdsprobe` to see whether the server accepts connections. That role does
+            // not exist.
             format!("hostnossl {ADMIN_DATABASE} rdsprobe  all scram-sha-256"),
         ];
         if self.parameters.contains_key(CLOSED) {

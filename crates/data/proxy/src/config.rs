@@ -14,7 +14,7 @@ pub enum Protocol {
     Mysql,
 }
 
-/// The servers that an endpoint's clients reach. Each role has its own pool.
+/// The class of database servers that a proxy endpoint's clients reach: the writer or the readers. Each has its own pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
     /// The primary.
@@ -26,17 +26,17 @@ pub enum Role {
 /// Settings that may change while clients are connected.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Config {
-    /// Whether clients must use TLS. Servers always do.
+    /// Whether clients must use TLS. Connections to the database servers always do.
     pub requires_tls: bool,
     /// Whether the proxy logs which server runs each transaction.
     pub logs_leases: bool,
     /// A silent client is disconnected after this time.
     pub idle_client_timeout: Duration,
-    /// The longest wait for a connection.
+    /// The longest that a client waits to borrow a pooled server connection.
     pub borrow_timeout: Duration,
-    /// An unused connection is closed after this time.
+    /// An idle pooled server connection is closed after this time.
     pub idle_server_timeout: Duration,
-    /// The part of a server's `max_connections` that may be open, from 0 to 1.
+    /// The fraction of a server's `max_connections` that the pool may open, from 0 to 1.
     pub connections_share: f64,
     /// The fraction of a server's connection limit that may stay idle.
     pub idle_share: f64,
@@ -49,13 +49,13 @@ pub struct Config {
 /// The servers to which a proxy sends the clients of one role: writer or reader.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Route {
-    /// The route's epoch. When it changes, all server connections are closed.
+    /// The failover epoch of these servers. When it changes, all server connections are closed.
     pub epoch: Epoch,
-    /// Servers that get new transactions. Without any, clients wait.
+    /// The database servers that get new transactions. Without any, clients wait.
     pub targets: Vec<SocketAddr>,
-    /// Servers that keep their running transactions and their pinned sessions.
+    /// Database servers that get no new transactions, but keep their running ones and their pinned sessions.
     pub retiring: Vec<SocketAddr>,
-    /// Servers that keep only their running transactions, before a planned change.
+    /// Database servers that only finish their running transactions, before a planned change such as a switchover.
     pub draining: Vec<SocketAddr>,
     /// Why no server will become available. Clients then get this error at once, instead of waiting.
     pub refusal: Option<&'static str>,

@@ -70,7 +70,7 @@ impl Failure {
             Failure::TooManyClients => ("53300", 1040),
             Failure::Canceled => ("57014", 1317),
             Failure::IdleTimeout => ("57P05", 4031),
-            // Drivers discard a connection after ER_SERVER_SHUTDOWN.
+            // Report the MySQL error `ER_SERVER_SHUTDOWN`, after which client libraries discard the connection.
             Failure::Io(_) | Failure::RolledBack | Failure::StateLost | Failure::Killed => {
                 ("08006", 1053)
             }
@@ -89,7 +89,7 @@ impl Failure {
         matches!(self.codes(), ("53300", _) | (_, 1040 | 1203 | 1226))
     }
 
-    /// Whether a server is down, starts or stops. MySQL's 3032 is its offline mode.
+    /// Whether the error means that the database server is down, starting or stopping. MySQL's 3032 is its offline mode.
     pub fn is_server_away(&self) -> bool {
         matches!(
             self.codes(),

@@ -2,7 +2,7 @@
 
 use crate::failure::{Failure, Result};
 
-/// The unread rest of a message.
+/// A cursor over the unread fields of a protocol message.
 pub(crate) struct Fields<'a>(pub(crate) &'a [u8]);
 
 const TRUNCATED: Failure = Failure::Protocol("it is too short");

@@ -30,7 +30,7 @@ pub struct Account {
 /// The proxy's access to credentials, TLS certificates, and the nodes that run the database servers.
 #[async_trait]
 pub trait Host: Send + Sync {
-    /// The account as it was last read.
+    /// A database user's cached credentials, as they were last read.
     fn account(&self, user: &str) -> Option<Account>;
 
     /// Reads the accounts again, after a failed login: a password may have been rotated.
@@ -39,13 +39,13 @@ pub trait Host: Send + Sync {
     /// Checks an IAM token. The error is a sentence for the log.
     fn check_token(&self, user: &str, token: &str) -> Result<(), String>;
 
-    /// TLS for clients. Waits for the first certificate.
+    /// The TLS acceptor for client connections. Waits for the first certificate.
     async fn acceptor(&self) -> TlsAcceptor;
 
-    /// TLS for servers.
+    /// The TLS connector for connections to the database servers.
     fn connector(&self) -> TlsConnector;
 
-    /// Called every second while clients wait for a server, which may be paused.
+    /// Resumes a database server that may be auto-paused. Called every second while clients wait for a server.
     fn wake(&self, role: Role);
 
     /// Delivers PostgreSQL's cancel request, unless it would end a commit's wait for the standby.

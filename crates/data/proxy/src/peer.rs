@@ -68,7 +68,7 @@ impl Peer {
     pub(crate) async fn connect(address: SocketAddr) -> io::Result<Peer> {
         let stream = timeout(CONNECT_WITHIN, TcpStream::connect(address)).await??;
         stream.set_nodelay(true)?;
-        // TCP keepalive detects a lost link to a server that the catalog still lists as up.
+        // TCP keepalive detects a lost link to a database server that the cluster still considers up.
         let keepalive = socket2::TcpKeepalive::new()
             .with_time(Duration::from_secs(10))
             .with_interval(Duration::from_secs(3))

@@ -13,10 +13,10 @@ use crate::peer::Peer;
 use crate::pool::Usage;
 use crate::shared::{Server, Shared};
 
-/// One proxy in one process. Sessions hand connections to each other, so they are quickest on one thread.
+/// One DB proxy in one process. Its sessions hand connections to each other, so they are quickest on one thread.
 #[async_trait]
 pub trait Proxy: Send + Sync {
-    /// Takes new settings, and the routes of writer and readers. Call it before the first client.
+    /// Sets the proxy's settings, and the servers for its writer and reader endpoints. Call it before the first client.
     fn configure(&self, config: Config, routes: [Route; 2]);
 
     /// Runs a client's session to its end.
@@ -31,13 +31,13 @@ pub trait Proxy: Send + Sync {
     /// Checks a server's health by logging in and out.
     async fn probe(&self, server: SocketAddr, user: &str) -> Result<()>;
 
-    /// Whether any connection leads to this server.
+    /// Whether the proxy has any connection to this database server.
     fn uses(&self, server: SocketAddr) -> bool;
 
     /// The number of connected clients.
     fn clients(&self) -> usize;
 
-    /// The figures of the writer's pool and of the readers'.
+    /// The statistics of the writer's connection pool and of the readers'.
     fn usage(&self) -> [Usage; 2];
 }
 

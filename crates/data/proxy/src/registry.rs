@@ -106,7 +106,8 @@ impl Client {
         !std::mem::take(&mut state.was_canceled)
     }
 
-    /// Ends the client's wait for a connection, or returns the connection that it has.
+    /// Handles a cancel request: ends the client's wait for a pooled connection. If it has one, returns that server's address and
+    /// cancel key.
     pub(crate) fn cancel(&self) -> Option<Backend> {
         self.canceled.notify_waiters();
         let mut state = self.state();

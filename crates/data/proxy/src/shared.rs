@@ -21,12 +21,12 @@ const ROTATION_WITHIN: Duration = Duration::from_secs(3);
 const RETRY_AWAY: Duration = Duration::from_millis(25);
 const RETRY_REFUSED: Duration = Duration::from_millis(250);
 
-/// A connection of one protocol, and that protocol's sessions.
+/// A server connection of one wire protocol, with the handling of that protocol's client sessions.
 pub(crate) trait Server: Pooled + Sized {
     /// The data that the protocol keeps across sessions.
     type Cache: Default + Send + Sync;
 
-    /// A login with nothing but a user.
+    /// Builds a pooling key (login) with only a user name, and defaults for the rest.
     fn plain_login(user: &str) -> Login;
 
     fn connect(
@@ -131,7 +131,7 @@ impl<S: Server> Shared<S> {
         })
     }
 
-    /// Opens a connection that no pool counts.
+    /// Opens a server connection outside the pools, which their limits do not count.
     pub(crate) async fn connect(&self, address: SocketAddr, login: &Login) -> Result<S> {
         let account = self.account(&login.user).await?;
         let connecting = Box::pin(S::connect(self, address, login, &account.password));

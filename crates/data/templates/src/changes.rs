@@ -1,4 +1,4 @@
-//! A change set's contents. It asks `ResourceType::forces_replacement`, as the update itself does.
+//! Computes a CloudFormation change set. It uses `ResourceType::forces_replacement`, as the stack update itself does.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::value::differing;
 /// A resource as its last deployment left it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Deployed {
-    /// Its type's name.
+    /// The CloudFormation resource type's name.
     pub kind: String,
     /// The properties, evaluated except for dynamic references.
     pub properties: Value,
@@ -35,7 +35,7 @@ pub enum Action {
     Remove,
 }
 
-/// Whether a new resource takes the old one's place.
+/// Whether a CloudFormation change replaces the resource with a new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "these are AWS's names")]
 pub enum Replacement {
@@ -47,13 +47,13 @@ pub enum Replacement {
 /// The change of one resource.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Change {
-    /// Its logical id.
+    /// The resource's logical id in the template.
     pub id: String,
-    /// Its type's name.
+    /// The CloudFormation resource type's name.
     pub kind: String,
     /// The kind of change.
     pub action: Action,
-    /// The properties that change, or may.
+    /// The properties that change or may change, each with whether that replaces the resource.
     pub properties: BTreeMap<String, Replacement>,
     /// The fate of the old resource, if it is removed or replaced.
     pub policy: RemovalPolicy,
@@ -71,7 +71,7 @@ impl Change {
     }
 }
 
-/// The changes that bring these resources to the template.
+/// Computes the change set that brings a stack's deployed resources in line with the template.
 pub fn changes(
     template: &Template<'_>,
     mut deployed: BTreeMap<&str, &Deployed>,

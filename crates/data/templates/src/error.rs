@@ -1,6 +1,6 @@
 //! The one error of this crate.
 
-/// A sentence for the template's author.
+/// An error in a CloudFormation template, as a sentence for its author.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:.2000}")]
 pub struct TemplateError(pub String);

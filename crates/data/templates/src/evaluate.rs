@@ -11,14 +11,14 @@ use crate::parse::WEIGHT_MAX;
 use crate::transforms::has_untranslated;
 use crate::value::{fields, items, text, weight};
 
-/// The name among a resource's attributes of the value that `Ref` returns.
+/// The key in a resource's attributes under which the value of `Ref` is stored.
 pub const REF: &str = "Ref";
 const UNKNOWN: &str = "Fn::Unknown";
 
-/// Values by attribute name.
+/// A CloudFormation resource's attribute values, by name.
 pub type Attributes = BTreeMap<String, Value>;
 
-/// Everything outside a template that its expressions read, but for resources.
+/// The inputs of a template's expressions other than resources: parameters, and other stacks' exports.
 #[derive(Debug, Clone, Default)]
 pub struct Environment {
     /// Parameters, and the pseudo parameters that vary, such as `AWS::Region`.
@@ -43,7 +43,7 @@ pub(crate) struct Evaluator<'a> {
     environment: &'a Environment,
     resources: &'a BTreeMap<String, Attributes>,
     pub(crate) conditions: BTreeMap<String, bool>,
-    /// The resources and attributes that were read.
+    /// The resources and attributes that the evaluated expressions have referred to.
     pub(crate) references: BTreeSet<(String, String)>,
     pub(crate) imports: BTreeSet<String>,
     /// The total size of function results so far. It is limited, because nested functions can multiply their input.
@@ -151,7 +151,7 @@ impl<'a> Evaluator<'a> {
                     return self.substitute(&pattern, &variables);
                 }
             }
-            // These rule functions look up EC2 resources, so their value is unknown here.
+            // These CloudFormation rule functions look up EC2 resources, so their value is unknown here.
             ("Fn::ValueOf" | "Fn::ValueOfAll" | "Fn::RefAll", _) => return Ok(unknown()),
             _ => {
                 let argument = self.evaluate(argument)?;

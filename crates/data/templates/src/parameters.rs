@@ -41,7 +41,7 @@ pub fn is_hidden(document: &Value, name: &str) -> bool {
     is_true(&document["Parameters"][name]["NoEcho"])
 }
 
-/// The value as `Ref` returns it.
+/// Converts a template parameter's text to the value that `Ref` returns for its declared type.
 pub(crate) fn typed(declared: &Value, value: &str) -> Value {
     if text(&declared["Type"]).contains("List") {
         value.split(',').map(str::trim).collect()
@@ -52,7 +52,8 @@ pub(crate) fn typed(declared: &Value, value: &str) -> Value {
 
 fn violated(declared: &Value, values: &Value) -> Option<&'static str> {
     let bound = |name: &str| text(&declared[name]).parse::<f64>().ok();
-    // Patterns are Java's. One with lookaround or backreferences does not compile here, and is not checked.
+    // `AllowedPattern` is a Java regular expression. One with lookaround or backreferences does not compile here, and is not
+    // checked.
     let pattern = declared["AllowedPattern"].as_str().and_then(|pattern| {
         regex::RegexBuilder::new(&format!("^(?:{pattern})$"))
             .size_limit(1 << 20)

@@ -8,9 +8,9 @@ use serde_json::{Map, Value, json};
 use crate::error::{Result, TemplateError, bail};
 use crate::value::{depth, fields, items, text, weight};
 
-/// As at AWS.
+/// Maximum size of a CloudFormation template, as at AWS.
 pub const TEMPLATE_BYTES_MAX: usize = 1 << 20;
-/// Maximum nesting depth of a template. The catalog can parse 128 levels.
+/// Maximum nesting depth of a template. Quorate's catalog, which stores it, can parse 128 levels.
 pub(crate) const DEPTH_MAX: usize = 64;
 /// Maximum size of a document in memory, after aliases and transforms.
 pub(crate) const WEIGHT_MAX: usize = 4 << 20;

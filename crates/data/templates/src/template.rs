@@ -56,9 +56,9 @@ pub enum RemovalPolicy {
 /// One resource of a template.
 #[derive(Debug, Clone)]
 pub struct Declared {
-    /// Its logical id.
+    /// The resource's logical id in the template.
     pub id: String,
-    /// Its type's name.
+    /// The CloudFormation resource type's name.
     pub kind: String,
     /// The resources that must exist first.
     pub depends_on: BTreeSet<String>,
@@ -88,7 +88,7 @@ pub struct Template<'a> {
     conditions: BTreeMap<String, bool>,
     /// The resources, each after those that it depends on.
     pub resources: Vec<Declared>,
-    /// The names of the exports that it reads.
+    /// The names of the other stacks' exports that the template imports.
     pub imports: BTreeSet<String>,
 }
 
@@ -128,7 +128,7 @@ impl<'a> Template<'a> {
         Ok(())
     }
 
-    /// Checks all that can be known before a resource exists.
+    /// Validates a template, as far as that is possible before any of its resources exists.
     pub fn new(document: &'a Value, environment: Environment) -> Result<Self> {
         Template::check_form(document)?;
         let nothing = BTreeMap::new();
@@ -184,7 +184,7 @@ impl<'a> Template<'a> {
         evaluator
     }
 
-    /// A resource's properties, some of which may be unknown.
+    /// Evaluates a resource's properties before deployment. Values that depend on resources not yet created are unknown.
     pub(crate) fn preview(
         &self,
         id: &str,

@@ -117,7 +117,8 @@ fn files_from_windows_are_the_same() {
     );
 }
 
-/// Plans all steps from the applied settings to the wanted ones. Returns the API calls, and the resulting settings.
+/// Plans all API calls that take a resource from its applied settings to the wanted ones. Returns the calls, and the resulting
+/// settings.
 fn walk(
     own: &ResourceType,
     mut applied: Value,

@@ -1,4 +1,4 @@
-//! The transforms that need no other program: SAM's `SimpleTable`, and `Fn::ForEach`.
+//! The CloudFormation transforms that need no external translator: SAM's `SimpleTable`, and `Fn::ForEach`.
 
 use std::collections::BTreeMap;
 

@@ -12,13 +12,13 @@ pub fn text(value: &Value) -> String {
     }
 }
 
-/// Whether it is `true`, with or without quotes.
+/// Whether a template value is `true`, with or without quotes.
 #[must_use]
 pub fn is_true(value: &Value) -> bool {
     text(value).eq_ignore_ascii_case("true")
 }
 
-/// A list's items. Any other value is a list of itself.
+/// A JSON list's items. Any other value counts as a list of that one value.
 #[must_use]
 pub fn items(value: &Value) -> &[Value] {
     match value {

@@ -301,7 +301,7 @@ impl World {
         }
     }
 
-    /// Handles an operation that failed because the volume is full. It must have changed nothing.
+    /// Simulates a full volume, on which an operation must fail and change nothing.
     fn refused(&mut self) {
         let full = quorate_volume::PagesError::NoSpace("a test".to_owned());
         self.pages.refuse(Some(full));

@@ -21,7 +21,7 @@ use tokio::task::AbortHandle;
 const LISTED_A_PAGE: usize = 2;
 const DATE: &str = "Tue, 24 Nov 2026 12:00:00 GMT";
 
-/// A running server; it ends with this value.
+/// A running mock S3 server. Dropping this stops it.
 pub(crate) struct FakeS3 {
     pub(crate) address: SocketAddr,
     pub(crate) state: Arc<Mutex<State>>,
@@ -41,7 +41,7 @@ pub(crate) struct State {
 
 pub(crate) struct Scripted {
     pub(crate) holds: &'static str,
-    /// Whether the request still executes, which simulates a lost response.
+    /// Whether the request still executes although it gets a scripted reply, which simulates a lost response.
     pub(crate) is_done: bool,
     pub(crate) status: u16,
     pub(crate) code: &'static str,
@@ -87,7 +87,7 @@ impl FakeS3 {
         self.state.lock().unwrap().script.push(scripted);
     }
 
-    /// How many requests had a line in the log that holds the text.
+    /// The number of received requests whose log line contains this text.
     pub(crate) fn count(&self, holds: &str) -> usize {
         let state = self.state.lock().unwrap();
         state.log.iter().filter(|line| line.contains(holds)).count()

@@ -12,12 +12,13 @@ use quorate_base::UnixMillis;
 
 const MAGIC: &[u8] = b"quorate-snapshot 2\n";
 const UNPREPARED_MAGIC: &[u8] = b"quorate-snapshot 3\n";
-/// Bytes of a chunk, but for the last one of a file.
+/// The size of the chunks into which a snapshot splits files. A file's last chunk may be shorter.
 pub(super) const CHUNK_BYTES: usize = 4 << 20;
-/// Maximum age of a pack that a new snapshot may reuse. So a corrupt pack affects at most a week of snapshots.
+/// Maximum age of an archive object of file chunks (pack) that a new snapshot may reuse. So a corrupt pack affects at most a week
+/// of snapshots.
 const SHARED_FOR_MS: u64 = 7 * 24 * 3_600_000;
 
-/// Maps the files of a data folder to chunks in packs.
+/// A snapshot's manifest: maps the files of a data folder to their chunks, and those to archive objects (packs).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
     /// The folders' relative paths.
@@ -53,18 +54,18 @@ pub struct Pack {
     pub name: String,
     /// The object's size in the archive.
     pub bytes: u64,
-    /// The start time of the snapshot that wrote this pack.
+    /// The start time of the snapshot that wrote this archive object.
     pub made_at: UnixMillis,
 }
 
 impl Manifest {
-    /// The packs that a restore needs.
+    /// The archive objects (packs) that a restore of this snapshot needs.
     #[must_use]
     pub fn packs(&self) -> &[Pack] {
         &self.packs
     }
 
-    /// Moves the manifest's pack names below a folder, which ends in `/`.
+    /// Prefixes the names of the snapshot's archive objects (packs) with a folder, which ends in `/`.
     pub fn move_below(&mut self, folder: &str) {
         self.packs
             .iter_mut()
@@ -84,7 +85,8 @@ impl Manifest {
         chunks.map(|chunk| self.chunks[*chunk].bytes).sum()
     }
 
-    /// The packs that the next snapshot may reuse: recent packs of which this snapshot still references at least half.
+    /// The archive objects (packs) that the next snapshot may reuse: recent ones of which this snapshot still references at least
+    /// half.
     #[must_use]
     pub fn worth_sharing(&self, now: UnixMillis) -> Vec<&Pack> {
         let mut needed = vec![0; self.packs.len()];

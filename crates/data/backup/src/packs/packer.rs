@@ -18,32 +18,33 @@ pub const PACK_BYTES: usize = 64 << 20;
 /// A completed object of file chunks, ready for upload to the archive.
 #[derive(Debug)]
 pub struct FullPack {
-    /// Its name in the archive.
+    /// The object's name in the archive.
     pub name: String,
-    /// Its content.
+    /// The object's content.
     pub bytes: Vec<u8>,
 }
 
-/// Makes one snapshot. All of its methods block.
+/// Builds one snapshot, by packing its files' chunks into archive objects. All of its methods block.
 pub struct Packer<S> {
     manifest: Manifest,
-    /// The prefix of the names of its packs.
+    /// The name prefix of the snapshot's archive objects (packs).
     stem: String,
     now: UnixMillis,
     pack_bytes: usize,
     store: S,
-    /// Indexes into the manifest: chunks by checksum, and packs by name.
+    /// Maps each chunk's checksum to its index in the snapshot's manifest. The next field does so for the names of archive objects.
     chunks: HashMap<[u8; 32], usize>,
     packs: HashMap<String, usize>,
-    /// The chunks of an earlier snapshot that may be shared, and its packs.
+    /// An earlier snapshot's chunks that this one may reuse, by checksum, and the archive objects (packs) that hold them.
     earlier: (HashMap<[u8; 32], Chunk>, Vec<Pack>),
-    /// The pack that is being filled, with its index.
+    /// The archive object (pack) that is being filled with chunks, with its index in the manifest.
     open: Option<(usize, Vec<u8>)>,
     compressor: zstd::bulk::Compressor<'static>,
 }
 
 impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
-    /// Creates a packer. It passes each pack of about `pack_bytes` to `store`, under a name that begins with `stem`.
+    /// Starts a snapshot. Chunks are grouped into objects (packs) of about `pack_bytes`, and each is passed to `store` under a name
+    /// that begins with `stem`.
     ///
     /// # Errors
     /// When there is no memory to compress with.
@@ -67,7 +68,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
         })
     }
 
-    /// Deduplicates chunks against the selected packs of an earlier snapshot.
+    /// Deduplicates this snapshot's chunks against the selected archive objects (packs) of an earlier snapshot.
     pub fn share(&mut self, earlier: Manifest, is_shared: impl Fn(&Pack) -> bool) {
         let chunks = earlier.chunks.into_iter();
         let chunks = chunks.filter(|chunk| is_shared(&earlier.packs[chunk.pack]));
@@ -77,7 +78,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
         );
     }
 
-    /// Adds all that lies below a folder.
+    /// Adds all files and folders below `top` to the snapshot.
     ///
     /// # Errors
     /// Errors of file I/O and of `store`, or an entry that is neither file nor folder.
@@ -130,7 +131,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
         self.manifest.is_unprepared = true;
     }
 
-    /// Stores the last pack, and returns the snapshot's manifest.
+    /// Stores the last archive object of chunks, and returns the snapshot's manifest.
     ///
     /// # Errors
     /// Errors of `store`.

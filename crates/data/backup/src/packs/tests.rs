@@ -1,4 +1,4 @@
-//! Round trips of folders through small packs.
+//! Tests that folders survive a snapshot and a restore, with small archive objects (packs).
 
 use std::collections::BTreeMap;
 use std::fs;

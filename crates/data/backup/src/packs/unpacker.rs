@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 
 use super::manifest::{CHUNK_BYTES, Manifest, damaged};
 
-/// One place in a file at which a chunk belongs.
+/// A destination of a snapshot's chunk: a file, and an offset in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
     chunk: usize,
@@ -24,7 +24,7 @@ struct Place {
 pub struct Unpacker {
     manifest: Manifest,
     folder: PathBuf,
-    /// For each pack, the destinations of its chunks, ordered by chunk.
+    /// For each archive object (pack), the file positions at which its chunks belong, ordered by chunk.
     places: Vec<Vec<Place>>,
 }
 
@@ -67,7 +67,7 @@ impl Unpacker {
         &self.manifest
     }
 
-    /// Writes the chunks of one of the manifest's packs into their files.
+    /// Writes the chunks from one of the snapshot's archive objects (packs) into their files.
     ///
     /// # Errors
     /// File I/O errors; [`io::ErrorKind::InvalidData`] when a chunk is not what was stored.

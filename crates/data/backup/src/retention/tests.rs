@@ -13,7 +13,7 @@ fn run(folder: &str, after: u64, end: u64) -> LogRun<u64> {
     }
 }
 
-/// A chain from `since` to `until`, in hours before now.
+/// Builds a contiguous range of archived log from `since` to `until`, in hours before now.
 fn chain(since: u64, until: u64, runs: &[LogRun<u64>], ended: bool) -> LogChain<u64> {
     LogChain {
         since: ago(since),
@@ -36,7 +36,7 @@ fn base(id: &str, place: u64, hours_ago: u64) -> Base<u64> {
     }
 }
 
-/// Two chains with a gap between 30 and 20 hours ago.
+/// Two ranges of archived log and their base backups, with a gap between 30 and 20 hours ago.
 fn with_gap() -> (Vec<LogChain<u64>>, Vec<Base<u64>>) {
     let first = chain(90, 30, &[run("a", 0, 100), run("b", 100, 200)], true);
     let second = chain(21, 0, &[run("c", 300, 400), run("d", 400, 500)], false);
@@ -139,9 +139,10 @@ fn what_is_too_old_goes_and_what_the_first_moment_needs_stays() {
     assert_eq!(expiry(35), None);
     // 72 hours ago is between the first two base backups: the first one is needed.
     assert_eq!(expiry(3), None);
-    // Restoring to 48 hours ago needs the second base backup, and the first log run, which ends after that backup.
+    // Restoring to 48 hours ago needs the second base backup. It also needs the first folder of log files, which ends after that
+    // backup.
     assert_eq!(expiry(2), Some(("b90".into(), String::new(), 2)));
-    // 24 hours ago lies in the gap: nothing of the first chain is of use.
+    // 24 hours ago lies in the gap between the two ranges of archived log, so the first range is of no use.
     assert_eq!(expiry(1), Some(("b90 b66 b42".into(), "a b".into(), 1)));
 }
 

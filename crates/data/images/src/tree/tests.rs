@@ -1,4 +1,4 @@
-//! Tests that layers apply to a folder, and cannot escape it.
+//! Tests that container image layers are unpacked into a folder, and cannot escape it.
 
 use std::os::unix::fs::MetadataExt;
 
@@ -6,7 +6,7 @@ use tar::{Builder, Header};
 
 use super::*;
 
-/// A layer under construction.
+/// A builder for a test container image layer.
 struct Layer(Builder<Vec<u8>>);
 
 impl Layer {
@@ -44,7 +44,7 @@ impl Layer {
     }
 }
 
-/// Applies layers to a folder beside one that no image may touch.
+/// Unpacks container image layers into a temporary folder. A sibling folder, `outside`, must stay untouched.
 fn apply(layers: Vec<Layer>) -> (tempfile::TempDir, PathBuf, Result<(), ImageError>) {
     let place = tempfile::tempdir().unwrap();
     fs::create_dir(place.path().join("outside")).unwrap();
@@ -90,7 +90,7 @@ fn a_layer_takes_away_and_replaces_what_others_made() {
     assert_eq!(text("etc/a").as_deref(), Some("new"));
     assert_eq!(text("etc/b"), None);
     assert_eq!(text("etc/.wh.b"), None);
-    // Entries of the same layer stay, whatever the order.
+    // A whiteout spares entries of its own layer, whatever their order in the tar file.
     assert_eq!(text("var/lib/x/fresh").as_deref(), Some("new"));
     assert_eq!((text("var/lib/x/deep"), text("var/lib/y")), (None, None));
     assert!(fs::symlink_metadata(root.join("run")).unwrap().is_dir());

@@ -1,4 +1,4 @@
-//! One command on a borrowed connection.
+//! Runs one MySQL client command on a borrowed server connection.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -71,10 +71,10 @@ pub(super) struct Held {
     pub(super) pin: Option<&'static str>,
     pub(super) changed_variables: BTreeSet<String>,
     pub(super) has_changed_database: bool,
-    /// Whether the server's last statement was this client's.
+    /// Whether the server connection's last statement was this client's, so that its warnings and row count belong to the client.
     pub(super) has_own_diagnostics: bool,
     pub(super) has_warnings: bool,
-    /// Whether the present command has gone to the server, and whether its response is complete.
+    /// Whether the client's current command has been sent to the server. The next field says whether its response is complete.
     pub(super) is_sent: bool,
     pub(super) is_answered: bool,
     awaits_transaction: bool,
@@ -115,7 +115,7 @@ impl Held {
             || !self.busy_statements.is_empty()
     }
 
-    /// The error for the loss of the server between commands; none if the client lost nothing.
+    /// The error to report if the server connection is lost between commands; none if the client had no state on it.
     pub(super) fn loss(&mut self) -> Option<Failure> {
         if self.in_transaction() {
             return Some(Failure::RolledBack);

@@ -31,7 +31,7 @@ pub(crate) struct Connection {
     pub(super) initial_status: StatusFlags,
     /// The session variables as they were after the login. A connection reset may not restore them.
     pub(super) initial: Variables,
-    /// `init_connect` and the proxy's init query, which a reset undoes.
+    /// The SQL of `init_connect` and the proxy's init query, whose effects a connection reset undoes.
     pub(super) scripts: Vec<Vec<u8>>,
     /// Whether any client has used the connection. Any query may leave state, because a view can call a stored function.
     pub(super) is_used: bool,
@@ -43,7 +43,8 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    /// Runs a command of the proxy's own. Returns its last row, or the head of a prepared statement.
+    /// Runs a command that the proxy itself issues. Returns the result's last row, or the first packet of the response to a
+    /// PREPARE.
     pub(super) async fn call(&mut self, command: u8, argument: &[u8]) -> Result<BytesMut> {
         put_command(&mut self.peer, command, argument);
         self.response_to(command).await
@@ -66,7 +67,7 @@ impl Connection {
         Ok(kept)
     }
 
-    /// The values of some expressions, unaffected by `character_set_results` and `sql_select_limit`.
+    /// Selects the values of SQL expressions, unaffected by `character_set_results` and `sql_select_limit`.
     pub(super) async fn select(
         &mut self,
         expressions: &[impl AsRef<str>],

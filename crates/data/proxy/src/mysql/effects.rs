@@ -16,7 +16,7 @@ pub(super) struct Effects {
     pub(super) variables: BTreeSet<String>,
     pub(super) changes_database: bool,
     pub(super) pin: Option<&'static str>,
-    /// Whether the query leaves state for the next transaction, although the server reports none as open.
+    /// Whether the query sets state for the next transaction, although the server reports no open transaction.
     pub(super) prepares_transaction: bool,
     /// Whether the query leaves a count for `FOUND_ROWS()`.
     pub(super) counts_rows: bool,
@@ -27,7 +27,7 @@ pub(super) struct Effects {
     pub(super) ends_transaction: bool,
     /// Whether the query may commit even within a transaction, as DDL does.
     pub(super) may_commit: bool,
-    /// Whether the pool must replace its connections, because idle ones would not see the change.
+    /// Whether the pool must replace its connections, because idle ones would not see the query's effect.
     pub(super) renews_pool: bool,
     /// The target of a KILL: a client of the proxy, and whether only its query is killed.
     pub(super) kills: Option<(u32, bool)>,

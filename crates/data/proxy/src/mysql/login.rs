@@ -19,7 +19,7 @@ pub(super) const SHA2: &[u8] = b"caching_sha2_password";
 pub(super) const CLEAR: &[u8] = b"mysql_clear_password";
 pub(super) const UTF8MB4: u8 = 45;
 
-/// Capabilities that change the server's behaviour. A connection has those of its clients.
+/// The MySQL capability flags that change the server's behaviour. A server connection is opened with the same ones as its clients.
 const BEHAVIOUR: Flags = Flags::CLIENT_FOUND_ROWS
     .union(Flags::CLIENT_LOCAL_FILES)
     .union(Flags::CLIENT_IGNORE_SPACE)
@@ -38,7 +38,7 @@ pub(super) const BASIC: Flags = Flags::CLIENT_LONG_PASSWORD
     .union(Flags::CLIENT_SECURE_CONNECTION)
     .union(Flags::CLIENT_PLUGIN_AUTH);
 
-/// A login's options: the start of the handshake response that the server gets.
+/// Encodes a login's capability flags and collation: the start of the handshake response that the server gets.
 pub(super) fn options(flags: Flags, collation: u8) -> Vec<u8> {
     let packet_bytes_max = 1_u32 << 30;
     [
@@ -159,7 +159,7 @@ impl Handshake {
             | BEHAVIOUR
             | Flags::CLIENT_PLUGIN_AUTH_LENENC_CLIENT_DATA
             | Flags::CLIENT_CONNECT_ATTRS;
-        // MariaDB's drivers recognize a MariaDB server by the absence of this flag.
+        // MariaDB's client libraries recognize a MariaDB server by the absence of the flag `CLIENT_LONG_PASSWORD`.
         flags.set(Flags::CLIENT_LONG_PASSWORD, self.plugin() == SHA2);
         let flags = flags.bits().to_le_bytes();
         let status = StatusFlags::SERVER_STATUS_AUTOCOMMIT.bits().to_le_bytes();

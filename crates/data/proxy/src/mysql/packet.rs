@@ -15,7 +15,7 @@ pub(super) const ERR: u8 = 0xff;
 /// A frame of this length is continued by the next one.
 const FRAME_BYTES_MAX: usize = 0xff_ffff;
 
-/// The first bytes of commands.
+/// The command codes of MySQL's protocol: the first byte of a command packet.
 pub(super) mod com {
     pub(crate) const QUIT: u8 = 0x01;
     pub(crate) const INIT_DB: u8 = 0x02;
@@ -34,7 +34,7 @@ pub(super) mod com {
     pub(crate) const RESET_CONNECTION: u8 = 0x1f;
 }
 
-/// Takes the first packet of the input, once all its frames are there.
+/// Takes the first MySQL packet from the input buffer, once all its frames have arrived.
 pub(super) fn take(peer: &mut Peer, bytes_max: usize) -> Result<Option<BytesMut>> {
     let input = &mut peer.buffers.input;
     let mut end = 0;

@@ -61,7 +61,7 @@ impl Response {
             (Next::Result | Next::File, OK | EOF) => self.end(packet)?,
             (Next::Result | Next::File, LOCAL_INFILE) => Next::File,
             (Next::Result | Next::File, _) => Next::Column,
-            // The rows of a cursor are fetched by further commands.
+            // If the server opened a cursor, the response ends after the columns: further commands fetch the rows.
             (Next::Column, _)
                 if is_eof(packet)
                     && End::parse(packet)?

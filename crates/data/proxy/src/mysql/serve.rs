@@ -1,4 +1,4 @@
-//! One client's session: when it borrows a connection, and when it gives it back.
+//! One MySQL client's session: when it borrows a server connection, and when it returns it to the pool.
 
 use std::io;
 use std::sync::Arc;
@@ -214,7 +214,7 @@ impl Session<'_> {
         Ok(())
     }
 
-    /// Borrows a connection, and gives it the client's state.
+    /// Borrows a server connection, and restores the client's session state on it.
     async fn borrow(&mut self) -> Result<Held> {
         loop {
             let mut lease = self
@@ -258,7 +258,7 @@ impl Session<'_> {
             self.release().await;
         }
         if command.code == com::LONG_DATA && (self.loss.is_some() || command.statement.is_none()) {
-            // A long data command has no response, so the error is reported at the following EXECUTE.
+            // `COM_STMT_SEND_LONG_DATA` has no response, so the error is reported at the following EXECUTE.
             return Ok(());
         }
         self.loss.take().map_or(Ok(()), Err)?;

@@ -96,7 +96,8 @@ impl Statements {
 pub(super) type Prepared = VecDeque<(Weak<Statement>, u32)>;
 
 impl Connection {
-    /// Closes the statements that their clients have closed. With `trims`, it closes the oldest others too.
+    /// Closes the server's prepared statements that their clients have closed. With `trims`, also closes the oldest others while
+    /// there are too many.
     pub(super) fn close_statements(&mut self, trims: bool) {
         let mut left = self.prepared.len();
         self.prepared.retain(|(statement, id)| {
@@ -122,7 +123,7 @@ impl Connection {
         Ok(())
     }
 
-    /// This connection's id for a statement, which it prepares if need be.
+    /// The server connection's id for a prepared statement. Prepares it first if necessary.
     pub(super) async fn id_of(&mut self, statement: &Arc<Statement>) -> Result<u32> {
         let at = self
             .prepared
@@ -137,7 +138,7 @@ impl Connection {
     }
 }
 
-/// A new statement's id and number of parameters.
+/// Parses the response to a PREPARE: the new statement's id and its number of parameters.
 pub(super) fn parse_prepared(packet: &[u8]) -> Result<(u32, usize)> {
     let mut fields = Fields(packet);
     let _ok = fields.byte()?;

@@ -9,7 +9,7 @@ use super::packet::{com, put_command};
 use crate::failure::Result;
 use crate::fields::text;
 
-/// SQL literals by the variables' names. In this order, a collation follows its character set.
+/// Session variables' values as SQL literals, by name. In this alphabetical order, a collation is set after its character set.
 pub(super) type Variables = BTreeMap<String, String>;
 
 /// The variables of `SET NAMES`.
@@ -50,7 +50,7 @@ impl Connection {
             .collect())
     }
 
-    /// Removes all state of the last client, and sets that of the next.
+    /// Resets a server connection's session state from its last client, and sets that of the next client.
     pub(super) async fn restore(
         &mut self,
         variables: &Variables,

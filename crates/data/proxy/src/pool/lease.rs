@@ -12,7 +12,7 @@ use super::lend::{Pool, PoolState};
 use super::state::{Grant, Idle, Login, Pooled};
 use crate::config::Route;
 
-/// The routing status of a borrowed connection's server, from best to worst.
+/// Whether the server of a borrowed connection still takes traffic, from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Standing {
     Target,
@@ -21,7 +21,7 @@ pub(crate) enum Standing {
     Gone,
 }
 
-/// Watches one server's routing status.
+/// Watches whether one database server still takes the proxy's traffic.
 #[derive(Clone)]
 pub(crate) struct ServerWatch {
     pub(crate) address: SocketAddr,
@@ -43,7 +43,7 @@ impl ServerWatch {
         found.map_or(Standing::Gone, |(_, standing)| standing)
     }
 
-    /// Waits until the server's status in the route is `standing` or worse.
+    /// Waits until the database server's routing status is `standing` or worse.
     pub(crate) async fn falls_to(&mut self, standing: Standing) {
         while self.standing() < standing && self.route.changed().await.is_ok() {}
     }
@@ -55,7 +55,7 @@ pub(crate) struct Lease<C: Pooled> {
     pool: Arc<Pool<C>>,
     pub(crate) login: Arc<Login>,
     pub(crate) server: ServerWatch,
-    /// The lease's sequence number, from 1.
+    /// The sequence number of this borrow of a pooled connection, from 1.
     pub(crate) number: u64,
     /// The number of the previous lease (borrow) of the same connection.
     pub(crate) previous: Option<u64>,
@@ -110,7 +110,7 @@ impl<C: Pooled> Lease<C> {
         self.pool.dispatch();
     }
 
-    /// Notes that its server accepts no connection.
+    /// Records that the borrowed connection's server accepts no connections, so that the pool avoids it.
     pub(crate) fn found_down(&self) {
         self.pool
             .state()

@@ -17,7 +17,7 @@ pub(crate) struct Pool<C: Pooled> {
     state: Mutex<PoolState<C>>,
     /// The servers that this pool connects to. It is changed only while `state` is locked.
     pub(crate) route: watch::Sender<Route>,
-    /// Wakes the sessions that hold a connection which they could return to the pool.
+    /// Wakes the client sessions that hold a server connection which they could return to the pool.
     pub(crate) wanted: Notify,
 }
 

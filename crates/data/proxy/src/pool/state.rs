@@ -20,7 +20,7 @@ const LOG_PIN_EVERY: Duration = Duration::from_secs(60);
 /// Server connections that the pool always leaves free for administration, whatever its configured share.
 const RESERVED_CONNECTIONS: usize = 10;
 
-/// The parts of a login that no later statement can change. Clients with equal ones share connections.
+/// The pooling key: the parts of a client's login that no later statement can change. Clients with equal keys share connections.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Login {
     pub(crate) user: String,
@@ -49,9 +49,9 @@ pub struct Usage {
     pub pinned: usize,
     /// The pool's connection limit; 0 until the first connection has read the server's limit.
     pub allowed: usize,
-    /// Borrows since the start.
+    /// The number of times that clients have borrowed a connection since the proxy started.
     pub borrows: u64,
-    /// The total time that borrows have waited.
+    /// The total time that clients have waited to borrow a connection.
     pub waited: Duration,
 }
 
@@ -82,7 +82,7 @@ pub(super) struct State<C, R> {
     /// The number of borrowed connections for each server, including those still connecting.
     pub(super) lent: BTreeMap<SocketAddr, usize>,
     pub(super) connecting: usize,
-    /// Servers that were down, and when. A route may list a dead reader for long.
+    /// The database servers that refused connections, and when. A dead reader may stay in the list of targets for long.
     pub(super) failed: BTreeMap<SocketAddr, Instant>,
     /// When connection pinning was last logged, by user and reason.
     pub(super) logged_pins: BTreeMap<(String, String), Instant>,
@@ -141,7 +141,7 @@ impl<C: Pooled, R> State<C, R> {
         }
     }
 
-    /// The next waiter that can be served.
+    /// The next waiting client that can be given a pooled connection, or a permit to open one.
     pub(super) fn next_grant(&mut self, targets: &[SocketAddr]) -> Option<(Waiter<R>, Grant<C>)> {
         let first = self.waiters.front()?.since;
         let may_connect = self.connecting < CONNECTING_MAX;
@@ -167,7 +167,7 @@ impl<C: Pooled, R> State<C, R> {
         Some((self.waiters.pop_front()?, Grant::Connect(server)))
     }
 
-    /// Closes the idle connections that are dead, old or too many.
+    /// Closes the idle connections that are dead, have timed out, or exceed the idle limit.
     pub(super) fn expire(&mut self, config: &Config, now: Instant) {
         self.failed.retain(|_, at| now - *at < AVOID_FOR);
         self.logged_pins.retain(|_, at| now - *at < LOG_PIN_EVERY);

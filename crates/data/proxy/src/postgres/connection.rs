@@ -24,7 +24,7 @@ pub(crate) struct Connection {
     pub(super) peer: Peer,
     pub(super) state: ServerState,
     pub(super) cancel_key: Bytes,
-    /// The ParameterStatus messages of its login, but for `application_name`.
+    /// The `ParameterStatus` messages from the server connection's login, except that of `application_name`.
     pub(super) greeting: Arc<BytesMut>,
     connections_max: usize,
 }

@@ -1,13 +1,14 @@
-//! How a query may change its session. A false alarm costs little: the server is then asked for the facts (`settings`).
+//! Detects how a query may change its session's state. A false alarm costs little: the proxy then queries the server for the actual
+//! state (`settings`).
 
 use crate::config::Protocol;
 use crate::fields::text;
 use crate::lexer::{END, Lexer, Token, WordBuffer};
 
-/// Maximum custom settings of one query, and of one session.
+/// Maximum custom settings (names with a dot) that are tracked for one query, and for one session.
 pub(super) const CUSTOM_SETTINGS_MAX: usize = 256;
 pub(super) const TOO_MANY_SETTINGS: &str = "too many custom settings";
-/// Lookahead for the arguments of `set_config`, in all: nested calls must not make the scan quadratic.
+/// The total budget for looking ahead at the arguments of `set_config`: nested calls must not make the scan of a query quadratic.
 const LOOKAHEADS_MAX: usize = 1_000;
 
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -101,7 +101,7 @@ impl Attached<'_> {
         }
     }
 
-    /// The client's statement of this name. It is prepared first if the server lacks it.
+    /// Looks up the client's prepared statement of this name, and first prepares it on the server connection if that lacks it.
     fn prepared(&mut self, name: &[u8], output: &mut BytesMut) -> Result<Option<Arc<Statement>>> {
         let Some(mut statement) = self.session.statements.get(name) else {
             if name.is_empty() {
@@ -167,12 +167,12 @@ impl Attached<'_> {
         self.progress.due.push_back(Due::Hidden);
     }
 
-    /// Notes a statement whose text is unknown.
+    /// Records that a statement of unknown text is about to run. Outside a transaction block it may commit.
     fn note_opaque(&mut self) {
         self.progress.may_commit |= !self.progress.in_block;
     }
 
-    /// Notes a statement that is about to run.
+    /// Updates the tracked session and transaction state for a statement that is about to run.
     fn note(&mut self, effects: &Effects, output: &mut BytesMut) {
         let progress = &mut *self.progress;
         let session = &mut *self.session;

@@ -142,7 +142,7 @@ impl Attached<'_> {
             }
             _ => {}
         }
-        // Notifications and reloaded settings may come at any time.
+        // Forward notifications and `ParameterStatus` messages, which the server may send at any time.
         Ok(matches!(message.tag, b'A' | b'S'))
     }
 }

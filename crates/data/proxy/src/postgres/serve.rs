@@ -100,7 +100,7 @@ pub(super) async fn serve(
     }
 }
 
-/// Fails the client's next batch, which no server has seen, as a server would.
+/// Fails the client's next batch of messages as cancelled, as a server would. No server has seen the batch.
 async fn cancel_batch(peer: &mut Peer, idle_max: Duration) -> Result<()> {
     put_error(&mut peer.buffers.output, "ERROR", &Failure::Canceled);
     loop {
@@ -158,7 +158,7 @@ async fn greet(
 }
 
 /// Relays messages while the client borrows one server connection. Any final phase but `Done` and `Closed` means that the server
-/// was lost.
+/// connection was lost.
 async fn run(
     shared: &Shared<Connection>,
     client: &mut Peer,

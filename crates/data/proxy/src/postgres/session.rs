@@ -64,7 +64,7 @@ impl Session {
     }
 }
 
-/// Drops the messages that mean nothing between transactions, and returns the tag of the next one.
+/// Drops the client's messages that have no effect between transactions, and returns the type byte of the next one.
 pub(super) fn next_request(input: &mut BytesMut) -> Result<Option<u8>> {
     while let Some(message) = peek(input, MESSAGE_BYTES_MAX)? {
         // Skip a `Flush`, and the remaining messages of a failed COPY.
@@ -76,7 +76,7 @@ pub(super) fn next_request(input: &mut BytesMut) -> Result<Option<u8>> {
     Ok(None)
 }
 
-/// A response that the server owes.
+/// A response that the proxy still expects from the server.
 pub(super) enum Due {
     /// The response to a Parse. `name` is the client's statement name; none if the proxy sent the Parse itself.
     Parse {
@@ -86,7 +86,7 @@ pub(super) enum Due {
     },
     /// The response to the client's Close, with the statement that it removes.
     Close(Option<(Vec<u8>, Arc<Statement>)>),
-    /// The response to the proxy's own Close or Parse.
+    /// The response to a Close or Parse that the proxy itself sent. It is not forwarded to the client.
     Hidden,
     Sync,
     Query,
@@ -117,7 +117,7 @@ pub(super) struct Progress {
     pub(super) has_begun: bool,
     /// Whether the client's requests are held until its settings have been restored on the connection.
     pub(super) awaits_restoration: bool,
-    /// Whether the server has reported a change of a setting, be it only for the transaction.
+    /// Whether the server has reported a changed setting, even one that lasts only for the transaction.
     pub(super) has_changed_settings: bool,
     pub(super) is_closed: bool,
     /// Whether a transaction was open at the last ReadyForQuery.
@@ -134,13 +134,13 @@ pub(super) struct Progress {
     pub(super) has_unnamed: bool,
     /// The Parse sequence number at the last DEALLOCATE ALL. Statements prepared before it are gone.
     pub(super) dropped_at: u64,
-    /// The number of placeholder statements, prepared under the client's names, that DEALLOCATE has yet to remove.
+    /// The number of placeholder statements, prepared under the client's names, that the client's DEALLOCATE has yet to remove.
     pub(super) stand_ins: usize,
     pub(super) needs_inspection: bool,
     pub(super) inspected: Settings,
     pub(super) found_pin: Option<String>,
     pub(super) fixed_pin: Option<&'static str>,
-    /// Whether the server may send responses beyond those that `due` tracks.
+    /// Whether the server may send more responses than the proxy's queue of expected ones (`due`) tracks.
     pub(super) is_spoiled: bool,
     pub(super) renews_pool: bool,
     /// Whether to replace the pool's connections again when the transaction ends. Those opened before the commit would miss its
@@ -162,7 +162,7 @@ impl Progress {
         self.is_unsynced || self.due.iter().any(|due| !matches!(due, Due::Inspection))
     }
 
-    /// The error for the loss of the server; none if the client lost nothing.
+    /// The error to report if the server connection is lost; none if the client had no state or request on it.
     pub(super) fn loss(&self) -> Option<Failure> {
         self.has_begun.then(|| match self {
             Progress {

@@ -1,4 +1,4 @@
-//! The queries that read a session's state, and that give a connection another session's.
+//! The SQL that reads a session's state from one server connection, and restores it on another.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -21,7 +21,7 @@ struct Rig {
     server: Buffers,
 }
 
-/// Takes all messages, and returns their tags.
+/// Drains all protocol messages from the buffer, and returns their type bytes.
 fn tags(output: &mut BytesMut) -> String {
     let mut tags = String::new();
     while let Some(message) = peek(output, usize::MAX).unwrap() {

@@ -17,7 +17,7 @@ pub(super) struct Facts {
     pub(super) types: BTreeMap<String, Schema>,
     /// Request parameters, by `api:Operation`.
     pub(super) operations: BTreeMap<String, BTreeSet<String>>,
-    /// The names of numbers and booleans at any depth, by API.
+    /// The names of the request parameters that are numbers or booleans, at any depth, by API.
     unquoted: BTreeMap<String, BTreeSet<String>>,
 }
 

@@ -20,14 +20,14 @@ pub struct Identity {
     pub arn: Option<String>,
 }
 
-/// One call. Its input may hold dynamic references, and needs [`coerce`](super::coerce).
+/// One AWS API request for a stack's resource. Its input may hold dynamic references, and needs [`coerce`](super::coerce).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Request {
     /// botocore's name of the API.
     pub api: String,
-    /// As in `CreateTable`.
+    /// The API operation's name, as in `CreateTable`.
     pub operation: String,
-    /// Its parameters.
+    /// The request's parameters.
     pub input: Value,
 }
 

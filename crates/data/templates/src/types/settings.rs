@@ -13,7 +13,7 @@ use crate::value::{children_mut, fields, items, merge, set, take, text};
 const ITEMS_MAX: usize = 500;
 
 impl ResourceType {
-    /// The settings of a resource with this name in a region, with its stack's tags.
+    /// Converts a resource's template properties to its settings, which use the API's names. Adds its stack's tags.
     pub fn settings(
         &self,
         properties: &Value,

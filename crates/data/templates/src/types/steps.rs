@@ -1,4 +1,5 @@
-//! The next call that brings a resource's applied settings nearer to the wanted ones. A rollback only wants the old ones.
+//! Plans the next API call that brings a resource's applied settings nearer to the wanted ones. A rollback just makes the old
+//! settings the wanted ones.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -12,9 +13,9 @@ use crate::value::{differing, fields, is_same, is_true, items, set, take, text};
 /// One API call, and the resource's applied settings after it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Step {
-    /// None if the settings change without a call.
+    /// The API request to send; none if the resource's settings change without a call.
     pub request: Option<Request>,
-    /// All applied settings, once it has succeeded.
+    /// All of the resource's applied settings after this API call has succeeded.
     pub applied: Value,
     /// Whether the option `skip_other_types` allows this call to fail without failing the stack.
     pub is_optional: bool,
@@ -77,7 +78,7 @@ impl ResourceType {
         self.parts.iter().chain(&self.tags)
     }
 
-    /// The step that creates the resource. It applies the settings that the create call has parameters for.
+    /// Plans the API call that creates the resource. It applies the settings that the create call has parameters for.
     #[must_use]
     pub fn creation(&self, identity: &Identity, wanted: &Value) -> Step {
         let mut applied = json!({});
@@ -102,7 +103,7 @@ impl ResourceType {
         Step::new(request, applied)
     }
 
-    /// The next API call towards the wanted settings; none once all are applied. Steps that lose data are left out until
+    /// The next API call towards a resource's wanted settings; none once all are applied. Calls that lose data are left out until
     /// `is_final`.
     pub fn next_step(
         &self,
@@ -136,7 +137,8 @@ impl ResourceType {
             return Ok(Some(step));
         }
         for part in self.all_parts() {
-            // Among items with the same key, only the first counts. Otherwise they would overwrite each other forever.
+            // Among a list setting's items with the same key, only the first counts. Otherwise they would overwrite each other
+            // forever.
             for new in part
                 .entries(wanted)
                 .iter()

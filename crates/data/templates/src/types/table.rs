@@ -45,13 +45,13 @@ static TYPES: LazyLock<BTreeMap<String, ResourceType>> = LazyLock::new(|| {
     types.collect()
 });
 
-/// How one type is created, read, changed and deleted.
+/// How one CloudFormation resource type is created, read, changed and deleted.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ResourceType {
     #[serde(skip)]
     pub(super) kind: String,
-    /// botocore's name of its API.
+    /// botocore's name of the resource type's API.
     pub api: String,
     /// The property that holds the resource's name. A name is generated if the template omits it.
     pub(super) name: String,
@@ -59,15 +59,16 @@ pub struct ResourceType {
     pub(super) is_lower_case: bool,
     /// The request parameters that identify the resource, sent with each call that accepts them.
     pub(super) key: Value,
-    /// Settings by the paths of their properties, where the two differ.
+    /// Maps the path of a template property to the name of its API setting, where the two differ.
     pub(super) rename: BTreeMap<String, String>,
-    /// The values of settings that a template removes. Other booleans become false, and the rest stay.
+    /// The values to which API settings are reset when a template drops them. Other booleans become false, and the rest stay
+    /// unchanged.
     pub(super) defaults: Value,
     /// Settings such as `ApplyImmediately` that only qualify other API calls. Changing one triggers no call.
     pub(super) passive: BTreeSet<String>,
-    /// Properties that force a replacement, of those that the schema calls conditional.
+    /// The properties whose change replaces the resource, among those that AWS's schema marks as conditionally create-only.
     replaces: BTreeSet<String>,
-    /// Candidate calls for creation. The first one whose `when` holds is used.
+    /// Candidate API calls for creating the resource. The first one whose `when` condition holds is used.
     pub(super) create: Vec<Call>,
     pub(super) read: Option<Call>,
     pub(super) modify: Option<Call>,
@@ -81,13 +82,14 @@ pub struct ResourceType {
     default_policy: RemovalPolicy,
     /// The JSON path of the resource in the describe call's response.
     pub at: String,
-    /// Paths within the resource, with the values that they have when it is ready.
+    /// JSON paths in the resource's description, with the values that show that it is ready.
     pub ready: BTreeMap<String, Vec<String>>,
     /// The JSON path of the resource's id in the create call's response, if the service assigns the id.
     pub id: Option<String>,
     /// The JSON path of the resource's ARN.
     pub arn: String,
-    /// The paths of attributes, where they differ from their names. Several are joined by `|`. `Ref` is otherwise the id or the name.
+    /// The JSON paths of the resource's attributes, where they differ from the attributes' names. Several are joined by `|`.
+    /// Without an entry, `Ref` is the id or the name.
     attributes: BTreeMap<String, String>,
     /// For each property, the attributes that get new values when it is updated in place.
     volatile: BTreeMap<String, Vec<String>>,
@@ -95,24 +97,25 @@ pub struct ResourceType {
     pub is_built_in: bool,
     /// Whether describing the resource still succeeds after its deletion.
     pub lingers: bool,
-    /// Whether deleting it loses data. Such a resource is never skipped, and no rollback replaces it.
+    /// Whether deleting the resource loses data. Such a resource is never skipped, and no rollback replaces it.
     pub holds_data: bool,
 }
 
-/// One API call.
+/// One API call in a CloudFormation resource type's definition.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Call {
     pub(super) call: String,
     /// The call's API, if it differs from the resource type's.
     pub(super) api: Option<String>,
-    /// Parameters. `$Path` stands for a setting, or for `name`, `id`, `arn` or `item`. The key `...` spreads an object.
+    /// The API call's request parameters. `$Path` stands for a setting, or for `name`, `id`, `arn` or `item`. The key `...` spreads
+    /// an object.
     pub(super) with: Value,
-    /// The call is used only if this setting is present.
+    /// The API call is used only if the resource has this setting.
     pub(super) when: Option<String>,
-    /// Settings that a creation applies, besides its parameters.
+    /// The resource's settings that this create call applies, besides those among its request parameters.
     pub(super) covers: BTreeSet<String>,
-    /// Whether a modification sends all settings, and not only the changed ones.
+    /// Whether the modify call sends all of the resource's settings, and not only the changed ones.
     pub(super) sends_all: bool,
 }
 
@@ -130,7 +133,7 @@ pub(super) struct Part {
     pub(super) unset: Option<Call>,
     /// Whether changing the setting takes two calls: `unset`, then `set`.
     pub(super) resets: bool,
-    /// Whether `unset` loses data, so that it waits until the update cannot roll back.
+    /// Whether the API call `unset` loses data, so that it waits until the stack update can no longer roll back.
     pub(super) is_unset_late: bool,
     /// Whether the setting must be unset before the resource is deleted.
     pub(super) detaches: bool,
@@ -188,7 +191,7 @@ impl ResourceType {
         name == REF || self.attribute_paths().any(|(own, _)| own == name)
     }
 
-    /// Each attribute with its path.
+    /// Each attribute of the resource type, with its JSON path in the resource's description.
     pub fn attribute_paths(&self) -> impl Iterator<Item = (&String, &String)> {
         let plain = self
             .schema()
@@ -203,7 +206,7 @@ impl ResourceType {
     }
 
     pub(super) fn is_secondary(&self, properties: &Value) -> bool {
-        // A restore names its source as a replica does, but has its own data.
+        // A restored resource names its source as a replica does, but has its own data.
         let is_restore = !text(&properties["RestoreTime"]).is_empty()
             || crate::value::is_true(&properties["UseLatestRestorableTime"]);
         !is_restore
@@ -221,7 +224,7 @@ impl ResourceType {
         }
     }
 
-    /// The name that the template gives, or else one from a stem and a random suffix.
+    /// The resource name that the template gives, or else one generated from `stem` and a random suffix.
     #[must_use]
     pub fn name_for(&self, properties: &Value, stem: &str, suffix: &str) -> String {
         let mut name = text(&properties[&self.name]);

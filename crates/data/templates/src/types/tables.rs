@@ -13,7 +13,7 @@ use crate::value::{
 const INDEXES: &str = "GlobalSecondaryIndexes";
 const DEFINITIONS: &str = "AttributeDefinitions";
 const THROUGHPUT: &str = "ProvisionedThroughput";
-/// The settings that [`next_step`] applies.
+/// The DynamoDB table settings that [`next_step`] applies.
 pub(super) const SETTINGS: [&str; 4] = [INDEXES, DEFINITIONS, THROUGHPUT, "BillingMode"];
 
 fn indexes_mut(table: &mut Value) -> Vec<&mut Value> {
@@ -92,7 +92,7 @@ pub(super) fn reshape_global(table: &mut Value, name: &str, region: &str) -> Res
         bail!("Replicas must include the stack's region, {region}.")
     };
     for replica in &mut others {
-        // A new replica starts with these settings of its source.
+        // A global table's new replica inherits these settings from the table that it is created from.
         for name in [
             "ReadProvisionedThroughputSettings",
             "ReadOnDemandThroughputSettings",
