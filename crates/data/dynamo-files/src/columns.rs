@@ -17,7 +17,7 @@ pub(crate) struct Rows<R> {
     from: Records<R>,
     header: Option<Vec<String>>,
     typed: Vec<Column>,
-    /// None before the header is read.
+    /// The CSV file's columns; none before the header is read.
     columns: Option<Vec<Column>>,
 }
 
@@ -74,7 +74,7 @@ impl<R: BufRead> Rows<R> {
             .map(|name| (name.clone(), ScalarType::S))
             .collect();
         for key in &self.typed {
-            // A key without an exactly matching column is matched case-insensitively.
+            // If no CSV column has exactly a key attribute's name, match the name case-insensitively.
             let is_alike = |name: &String| {
                 name.to_lowercase() == key.0.to_lowercase()
                     && self.typed.iter().all(|key| key.0 != *name)

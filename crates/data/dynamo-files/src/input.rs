@@ -22,9 +22,9 @@ const AHEAD_BYTES: usize = 1 << 10;
 /// The line on which an item begins, and the item or its parse error.
 pub(crate) type Found = (u64, Result<Item, String>);
 
-/// Reads one kind of file.
+/// A parser that yields the items of one file format.
 pub(crate) trait Items {
-    /// None at the file's end. After an error nothing more can be read.
+    /// Parses the next item; none at the file's end. After an I/O error nothing more can be read.
     fn next(&mut self) -> io::Result<Option<Found>>;
 }
 
@@ -144,7 +144,8 @@ impl Text {
         }
     }
 
-    /// The rest of the line or at least [`AHEAD_BYTES`] of it, else the next line; nothing at the end.
+    /// The unconsumed rest of the current line, or at least [`AHEAD_BYTES`] of it. Reads the next line if this one is used up.
+    /// Empty at the end of the file.
     pub(crate) fn rest(&mut self) -> io::Result<&[u8]> {
         let left = self.bytes.len() - self.at;
         let ends = self.bytes.ends_with(b"\n");
@@ -158,7 +159,7 @@ impl Text {
         Ok(&self.bytes[self.at..])
     }
 
-    /// The tail of the consumed part of this line.
+    /// The consumed bytes of the current line that are still in the buffer.
     pub(crate) fn passed(&self) -> &[u8] {
         &self.bytes[..self.at]
     }
@@ -170,7 +171,7 @@ impl Text {
         Ok(next)
     }
 
-    /// Consumes so many bytes, or all that `rest` gave.
+    /// Consumes this many bytes, or all the buffered rest of the line if that is less.
     pub(crate) fn pass(&mut self, bytes: usize) {
         self.at = self.at.saturating_add(bytes).min(self.bytes.len());
     }

@@ -13,13 +13,13 @@ const NOT_CLOSED: &str = "A quote is not closed";
 const NOT_ESCAPED: &str =
     "Text follows a closing quote; write a quote inside a field as two quotes";
 
-/// One record.
+/// One CSV record.
 pub(crate) struct Record {
-    /// The line on which it begins.
+    /// The line on which the CSV record begins.
     pub(crate) line: u64,
-    /// Its fields, or why it is malformed.
+    /// The CSV record's fields, or why it is malformed.
     pub(crate) fields: Result<Vec<Vec<u8>>, &'static str>,
-    /// Whether it may be a part of the malformed record before it.
+    /// Whether this CSV record may really be a part of the malformed record before it.
     pub(crate) is_doubtful: bool,
 }
 
@@ -41,7 +41,7 @@ impl<R: BufRead> Records<R> {
         }
     }
 
-    /// None at the file's end.
+    /// Reads the next CSV record; none at the file's end.
     pub(crate) fn next(&mut self) -> io::Result<Option<Record>> {
         let again = self.again.pop_front();
         let is_doubtful = again.is_some();
@@ -55,7 +55,8 @@ impl<R: BufRead> Records<R> {
         let mut is_whole = record.take(&first);
         let mut later = VecDeque::new();
         let mut bytes = 0;
-        // No line is read a third time, so that a file of open quotes takes linear time.
+        // Extend an unclosed quoted field only with lines that were not read before. So a file full of unclosed quotes is parsed in
+        // linear time.
         while is_whole == Ok(false) && self.again.is_empty() && bytes < QUOTED_BYTES_MAX {
             let next = self.read_line()?;
             if next.is_empty() {
@@ -103,7 +104,7 @@ impl<R: BufRead> Records<R> {
     }
 }
 
-/// Where in a field the reader is.
+/// The CSV parser's state within a field.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Place {
     Start,
@@ -114,7 +115,7 @@ enum Place {
     Closed,
 }
 
-/// A record while it is read.
+/// A partly parsed CSV record.
 struct Fields {
     delimiter: u8,
     done: Vec<Vec<u8>>,
@@ -132,7 +133,7 @@ impl Fields {
         }
     }
 
-    /// Reads one line; whether the record ends with it.
+    /// Parses one line into the CSV record, and returns whether the record ends with it.
     fn take(&mut self, line: &[u8]) -> Result<bool, &'static str> {
         for &byte in line {
             self.place = match (self.place, byte) {

@@ -33,7 +33,7 @@ pub struct Member {
     pub state: MemberState,
     /// Whether the member is a witness, which votes but serves no requests.
     pub is_witness: bool,
-    /// Whether its table is deleted once it has left.
+    /// Whether this region's table is deleted once it has left the global table.
     pub deletes: bool,
 }
 
@@ -49,7 +49,7 @@ impl Member {
         }
     }
 
-    /// Whether the member takes part in replication.
+    /// Whether this regional replica takes part in the global table's replication.
     #[must_use]
     pub fn takes_part(&self) -> bool {
         self.state <= MemberState::Leaving
@@ -66,7 +66,7 @@ pub struct Group {
     pub own: MemberId,
     /// Whether the table has multi-region strong consistency: a write needs a second region's vote.
     pub is_strong: bool,
-    /// All members, including former ones.
+    /// All regional replicas of the global table, including former ones.
     pub members: Members,
 }
 
@@ -92,13 +92,13 @@ impl Group {
         all.filter(|(id, member)| *id != self.own && member.state != MemberState::Gone)
     }
 
-    /// Whether a member is in that state.
+    /// Whether any regional replica of the global table is in that state.
     #[must_use]
     pub fn has(&self, state: MemberState) -> bool {
         self.members.values().any(|member| member.state == state)
     }
 
-    /// Whether a member is joining or leaving.
+    /// Whether a region is joining or leaving the global table.
     #[must_use]
     pub fn is_changing(&self) -> bool {
         self.has(MemberState::Creating)
@@ -107,7 +107,7 @@ impl Group {
             || self.others().next().is_none()
     }
 
-    /// Merges another region's member list.
+    /// Merges in another region's list of the global table's replicas.
     pub fn merge(&mut self, told: &Members) {
         for (id, told) in told {
             let known = self.members.entry(*id).or_insert_with(|| told.clone());
@@ -135,7 +135,7 @@ impl Group {
         }
     }
 
-    /// The replication plan for this region's partitions.
+    /// The cross-region replication configuration that this region's partitions follow.
     #[must_use]
     pub fn plan(&self) -> Plan {
         let here = self.here();

@@ -1,4 +1,4 @@
-//! The protocol's interface to a partition's leader.
+//! The interface between global table replication and a partition's Raft leader.
 
 use std::time::Duration;
 
@@ -67,9 +67,9 @@ impl From<WriteError> for Trouble {
 
 /// An exclusive latch on keys, valid for one leader term.
 pub struct Hold {
-    /// The leader's term.
+    /// The Raft term in which the keys were latched.
     pub term: u64,
-    /// The keys.
+    /// The in-memory lock on the keys.
     pub latch: Latch,
 }
 
@@ -78,14 +78,14 @@ pub trait Leader: Sync {
     /// The partition's local state.
     fn partition(&self) -> &Partition;
 
-    /// Whether it still takes itself for the leader.
+    /// Whether this replica still believes that it is the partition's leader.
     fn leads(&self) -> bool;
 
-    /// Whether every node of the region reads storage format 4. In strong mode the leader then gives each item's writes sequence
-    /// numbers, and relays other regions' writes.
+    /// Whether every node of the region reads storage format 4. If so, a strongly consistent global table numbers each item's
+    /// writes, and relays other regions' writes.
     fn numbers_writes(&self) -> bool;
 
-    /// Its node's clock.
+    /// The clock of the leader's node, in milliseconds.
     fn now_ms(&self) -> u64;
 
     /// A random time up to `max`.
@@ -100,8 +100,8 @@ pub trait Leader: Sync {
     /// Latches keys, and waits until no write of them is in flight.
     fn hold(&self, keys: &[ItemKey]) -> impl Future<Output = Result<Hold, Trouble>> + Send;
 
-    /// Commits an effect to the log, and returns whether it was applied. The latch is held until the outcome is known, even if
-    /// the caller stops waiting.
+    /// Commits an entry to the partition's Raft log, and returns whether it was applied. The key latch is held until the outcome is
+    /// known, even if the caller stops waiting.
     fn commit(
         &self,
         effect: ShareEffect,

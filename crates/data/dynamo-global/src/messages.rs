@@ -7,9 +7,9 @@ use quorate_dynamo_store::{Ballot, ItemKey, KeyPage, Span, Version};
 /// A request to another region.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Ask {
-    /// Apply those of these versions that win conflict resolution. Each item appears at most once.
+    /// Asks the region to apply these item versions, where they win conflict resolution. Each item appears at most once.
     Take(Vec<Version>),
-    /// Paxos accept request: the ballot of the base version, and the proposed version derived from it.
+    /// A Paxos accept request: the ballot of the item version being modified, and the proposed new version.
     Accept(Ballot, Version),
     /// Requests the recent Paxos ballots of this key range, which the caller may not have seen.
     Recent(Span),
@@ -18,12 +18,12 @@ pub enum Ask {
 /// A reply from another region.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Reply {
-    /// The versions were applied, except those of these keys.
+    /// The item versions were applied, except those of these keys.
     Left(Vec<ItemKey>),
-    /// The version is accepted.
+    /// The Paxos proposal is accepted.
     Accepted,
-    /// The proposal is rejected. Holds the promised ballot and the accepted version.
+    /// The Paxos proposal is rejected. Holds the promised ballot and the accepted item version.
     Outvoted(Ballot, Version),
-    /// Keys with their ballots.
+    /// A page of recently written keys, each with its accepted Paxos ballot.
     Recent(KeyPage<(ItemKey, Ballot)>),
 }

@@ -15,7 +15,8 @@ use quorate_dynamo_store::{Ballot, ItemKey, MemberId, Queued, Version};
 
 use crate::leader::{Leader, Trouble, until};
 
-/// How long an incoming version waits for the item's preceding write. It is shorter than the sender's RPC timeout.
+/// How long an item version from another region waits for the item's preceding write to arrive. It is shorter than the sender's RPC
+/// timeout.
 pub(crate) const PATIENCE: Duration = Duration::from_millis(800);
 
 /// Waits until the item's write that precedes `version` is applied. False if the deadline passes first.
@@ -34,7 +35,7 @@ pub(crate) async fn comes_in_turn(
     }
 }
 
-/// Waits for the write that precedes a proposal, and fails if it does not arrive.
+/// Waits for the item's write that precedes a Paxos proposal, and fails if it does not arrive.
 pub(crate) async fn await_turn(leader: &impl Leader, offer: &Version) -> Result<(), Trouble> {
     let is_next = comes_in_turn(leader, offer, Instant::now() + PATIENCE).await?;
     is_next.then_some(()).ok_or_else(|| {
@@ -42,7 +43,8 @@ pub(crate) async fn await_turn(leader: &impl Leader, offer: &Version) -> Result<
     })
 }
 
-/// Prepares to accept a peer's proposal, by waiting until its base version, of ballot `base`, is applied here.
+/// Prepares to accept another region's Paxos proposal. Waits until the item version that it modifies, of ballot `base`, is applied
+/// here.
 pub(crate) async fn admit(
     leader: &impl Leader,
     base: Ballot,
@@ -57,8 +59,8 @@ pub(crate) async fn admit(
         // No need to wait: a proposal at or below the promised ballot will not be newly accepted.
         return Ok(());
     }
-    // The proposal proves that its base version was chosen, so apply the base at once. Consecutive writes then need not wait for
-    // the replication queue.
+    // A Paxos proposal proves that the item version that it modifies was chosen, so apply that version at once. Consecutive writes
+    // then need not wait for the replication queue.
     let held = register.accepted;
     if held.lineage.ballot == base && held.lineage.number() + 1 == offer.lineage.number() {
         make_item(leader, held).await?;
@@ -82,7 +84,8 @@ pub(crate) fn batches(page: Vec<Queued>, to: MemberId) -> Vec<Vec<Version>> {
     let versions = page.into_iter().map(|queued| queued.version);
     for version in versions.filter(|version| version.stamp.member != to) {
         let earlier = of_items.entry(version.key.clone()).or_default();
-        // A newer version supersedes a write without a per-item sequence number, because no peer waits for those.
+        // Drop the item's previous queued version if it has no per-item sequence number. The newer version supersedes it, and no
+        // region waits for unnumbered writes.
         earlier.pop_if(|last| last.lineage.number() == 0);
         earlier.push(version);
     }

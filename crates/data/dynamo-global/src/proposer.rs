@@ -22,7 +22,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(5);
 pub(crate) struct Proposer<'a, L> {
     leader: &'a L,
     key: &'a ItemKey,
-    /// The highest promise and the latest version that peers have reported.
+    /// The highest promised Paxos ballot and the latest item version that other regions have reported.
     promised: Ballot,
     latest: Option<Version>,
     round_trip: Duration,
@@ -82,8 +82,10 @@ impl<'a, L: Leader> Proposer<'a, L> {
         Ok((own.promised == ballot).then(|| (ballot, later.unwrap_or(own.accepted))))
     }
 
-    /// Proposes `version`, which still carries its base's ballot, under `ballot`. True if it is chosen. After false it may still
-    /// be chosen later.
+    /// Proposes an item version to the other regions under this Paxos ballot. `version` still carries the ballot of the version
+    /// that it modifies.
+    ///
+    /// True if it is chosen. After false it may still be chosen later.
     pub(crate) async fn offer(
         &mut self,
         ballot: Ballot,

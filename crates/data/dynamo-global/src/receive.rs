@@ -25,7 +25,7 @@ pub trait Table: Sync {
         ask: Ask,
     ) -> impl Future<Output = Result<Reply, Trouble>> + Send;
 
-    /// Queries replication progress ([`standing`](crate::standing())) from the leader of the partition that owns a hash position.
+    /// Queries the cross-region replication progress of the partition that owns a hash position, from its leader.
     fn standing_at(
         &self,
         position: u64,

@@ -1,5 +1,5 @@
-//! A gossip round, in which one region polls all others. It drives membership changes and advances the horizon for purging
-//! tombstones.
+//! A gossip round, in which one region of a global table polls all others. It drives membership changes, and advances the time
+//! below which tombstones may be purged.
 
 use futures_util::future::join_all;
 
@@ -12,27 +12,29 @@ use crate::standing::Standing;
 /// The result of polling another region.
 #[derive(Debug, Clone)]
 pub enum Heard {
-    /// The polled region does not have that replica, and will not create it.
+    /// The polled region has no such replica of the global table, and will not create it.
     Absent,
-    /// The polled region's member list after merging ours, and its replication progress if all its partitions answered.
+    /// The polled region's list of the global table's replicas, after merging ours. Includes its replication progress if all its
+    /// partitions answered.
     Present(Members, Option<Standing>),
 }
 
-/// The I/O that one region's replica of a global table needs for gossip with the other regions. Two may run at once.
+/// The I/O that one region's replica of a global table needs for gossip with the other regions. Two instances may run at once for
+/// the same replica.
 pub trait Envoy: Sync {
     /// Durably merges a list of replicas into the local one, keeping each replica's later lifecycle state. Returns the result.
     fn merge(&self, members: &Members) -> impl Future<Output = Result<Group, Trouble>> + Send;
 
-    /// Sends the member list to a peer region, which merges it. A region that finds itself listed as being created creates its
-    /// replica.
+    /// Sends the global table's list of replicas to a peer region, which merges it. A region that is listed as `Creating` then
+    /// creates its table.
     fn visit(
         &self,
         peer: MemberId,
         group: &Group,
     ) -> impl Future<Output = Result<Heard, Trouble>> + Send;
 
-    /// Applies the newest replication plan to all local partitions, and returns their progress
-    /// ([`table_standing`](crate::table_standing)).
+    /// Applies the newest replication configuration, clock and tombstone purge time to all local partitions. Returns their combined
+    /// replication progress.
     fn settle(
         &self,
         clock: Time,
@@ -47,8 +49,10 @@ pub trait Envoy: Sync {
 /// State carried between gossip rounds. It may be discarded at any time.
 #[derive(Default)]
 pub struct Rounds {
-    /// The timestamp up to which these members had delivered their writes. It becomes the horizon for purging tombstones once all
-    /// of them confirm that no replica is joining: a backfill could still carry an item that was deleted since.
+    /// A list of the global table's replicas, and the timestamp up to which they all had delivered their writes.
+    ///
+    /// Tombstones below that timestamp may be purged once all of them confirm that no region is joining. A new region's initial
+    /// copy could still carry a deleted item.
     delivered: Option<(Members, Time)>,
     clock: Time,
 }
@@ -81,8 +85,8 @@ impl Rounds {
             .take()
             .filter(|(members, _)| *members == group.members)
             .map(|(_, time)| time);
-        // Advance all partitions to the highest known clock. Idle partitions would hold back the horizon for purging tombstones,
-        // and a new replica's writes must be above the horizon.
+        // Advance all partitions to the highest hybrid clock of any region. An idle partition's clock would otherwise delay the
+        // purge of tombstones. A new region's writes must also be later than the purged tombstones.
         let clock = others
             .iter()
             .map(|other| other.clock)
@@ -103,7 +107,7 @@ impl Rounds {
     }
 }
 
-/// Polls a peer, and returns its replication progress if it has the same member list.
+/// Polls a peer region, and returns its replication progress if it has the same list of the global table's replicas.
 async fn visit(
     envoy: &impl Envoy,
     peer: MemberId,
@@ -137,7 +141,8 @@ fn decide_step(group: &Group, own: &Standing, others: &[Standing]) -> Option<Mem
             .iter()
             .all(|other| !other.filling.contains(&group.own))
             .then_some(MemberState::Active),
-        // Do not leave while a replica is being created: left alone, it could not know that its backfill is complete.
+        // Do not leave the global table while another region's replica is being created. Left alone, that replica could not know
+        // that its initial copy is complete.
         MemberState::Leaving => {
             (own.is_drained && !group.has(MemberState::Creating)).then_some(MemberState::Gone)
         }

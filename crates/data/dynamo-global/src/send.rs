@@ -16,9 +16,11 @@ use crate::leader::{Leader, Trouble, carry_out, until};
 use crate::messages::{Ask, Reply};
 use crate::order::batches;
 
-/// Interval at which a peer's progress is checkpointed in the log. A new leader resends from the checkpoint.
+/// The interval at which replication progress to a peer region is checkpointed in the Raft log. A new leader resends from the
+/// checkpoint.
 const NOTE_EVERY: Duration = Duration::from_millis(250);
-/// Maximum batches in flight, and so writes of one item per round trip. The peer puts them in order.
+/// The most replication batches in flight to one region. A batch has each item once, so this also caps one item's writes per round
+/// trip. The receiver reorders them.
 const BATCHES_AT_ONCE: usize = 64;
 /// Bounds of the retry backoff for a region.
 const PAUSE_MIN: Duration = Duration::from_millis(2);
@@ -42,11 +44,11 @@ pub struct Backlog {
     pub pending: u64,
     /// The age of the oldest pending write.
     pub oldest_ms: u64,
-    /// How long the last batch's oldest write took until the peer had confirmed it.
+    /// The replication latency of the last batch: the time from its oldest write until the peer region acknowledged it.
     pub latency_ms: u64,
     /// Whether a copy of all items is under way.
     pub is_copying: bool,
-    /// Why the last attempt failed.
+    /// Why the last attempt to replicate to the peer region failed.
     pub trouble: Option<String>,
 }
 
@@ -162,7 +164,7 @@ impl<L: Leader> Sender<'_, L> {
         }
     }
 
-    /// Retries until the peer has all of the versions, however long a network partition lasts.
+    /// Sends item versions to a peer region, and retries until it has them all, however long a network partition lasts.
     async fn hand_over(&self, versions: Vec<Version>) {
         let mut ask = Ask::Take(versions);
         let mut pause = PAUSE_MIN;

@@ -24,8 +24,8 @@ pub(crate) async fn slew(leader: &impl Leader) -> Result<(), Trouble> {
         let elapsed = std::mem::replace(&mut stepped, Instant::now()).elapsed();
         let sharing = leader.partition().sharing();
         let clock_ms = sharing.clock.0 >> 16;
-        // A clock value from another region was already slewed there. Slewing it again would make the regions push each other
-        // forward.
+        // Advance the hybrid clock at half speed, or adopt a higher value from another region as it is. That region has already
+        // slowed it; advancing it again would make the regions push each other forward.
         slewed_ms = clock_ms.max(slewed_ms + elapsed.as_millis() as u64 / 2);
         if sharing.plan.is_strong || clock_ms < leader.now_ms() + LEAD_MIN_MS {
             slewed_ms = clock_ms;

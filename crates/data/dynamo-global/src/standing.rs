@@ -10,12 +10,13 @@ use crate::leader::{Leader, Trouble, carry_out};
 use crate::receive::Table;
 use crate::upkeep::follow;
 
-/// The replication plan, clock and tombstone horizon that a partition applies before it reports its replication progress.
+/// The values that a global table's partition applies before it reports its replication progress: configuration, clock and
+/// tombstone purge time.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Word {
-    /// The plan's revision.
+    /// The revision of the replication configuration.
     pub revision: u64,
-    /// The replication plan.
+    /// The global table's replication configuration: its regions and consistency mode.
     pub plan: Plan,
     /// The partition advances its clock to at least this value.
     pub clock: Time,
@@ -30,7 +31,7 @@ pub struct Standing {
     pub clock: Time,
     /// Every peer region has all local writes with a timestamp below this, and no later write gets such a timestamp.
     pub delivered: Time,
-    /// Peers whose backfill is incomplete.
+    /// The peer regions whose initial copy of the items is incomplete.
     pub filling: BTreeSet<MemberId>,
     /// Whether nothing remains to be sent to any peer.
     pub is_drained: bool,
@@ -75,7 +76,8 @@ pub async fn standing(
         .map(|(member, _)| *member)
         .collect();
     let is_sent = sharing.needed() == sharing.next;
-    // A replica that leaves but keeps its table stops queueing writes, and a later backfill may still carry those writes.
+    // The replication queue may lack writes while a peer's initial copy runs, or while this replica leaves but keeps its table.
+    // Such a replica stops queueing writes, yet a later copy may carry them.
     let is_all_queued = filling.is_empty() && sharing.plan.stance != Stance::Apart;
     let delivered = match (is_all_queued, is_sent) {
         (true, true) => Some(sharing.clock.next()),

@@ -16,10 +16,11 @@ use crate::proposer::{Proposer, ask_all, first_reply};
 
 /// Timeout for all Paxos rounds of one write. It is shorter than the gateway's timeout.
 const ROUNDS_TIMEOUT: Duration = Duration::from_secs(4);
-/// A strong read waits two round trips plus this time for a pending write, and then completes that write itself.
+/// A strong read waits two round trips plus this time for another region's unfinished Paxos round. It then completes that round
+/// itself.
 const WRITER_GRACE: Duration = Duration::from_millis(20);
 
-/// The outcome of a write in strong mode.
+/// The outcome of a write to a strongly consistent global table.
 #[derive(Debug)]
 pub enum Written {
     /// The write is committed in two regions.
@@ -30,16 +31,18 @@ pub enum Written {
     Conflict,
 }
 
-/// The Paxos proposals made for one write, each with its response. Another region may complete any of them, but one at most.
+/// The Paxos proposals made for one client write, each with the response to return if it is chosen. Another region may complete any
+/// of them, but one at most.
 #[derive(Default)]
 struct Offers {
     answers: BTreeMap<Ballot, WriteAnswer>,
-    /// The Paxos history of the item version on which the last proposal was based.
+    /// The Paxos ballots of the item version that the last proposal modified.
     base: Lineage,
 }
 
 impl Offers {
-    /// The response of whichever proposal is part of a version's write history (`lineage`), if any.
+    /// If one of these Paxos proposals is among the writes that an item version includes (`lineage`), returns that proposal's
+    /// response.
     fn within(&self, lineage: &Lineage) -> Result<Option<Written>, Trouble> {
         let first = self.answers.keys().next();
         let Some(own) = first.and_then(|first| {
@@ -57,7 +60,8 @@ impl Offers {
         Ok(Some(Written::Done(Box::new(answer.clone()))))
     }
 
-    /// Whether another write was chosen after all of these proposals. Every later version is made from that one.
+    /// Whether Paxos chose a competing write with a higher ballot than all of these proposals. All later versions of the item
+    /// derive from that write, so none of these can win.
     fn are_beaten_by(&self, chosen: &Lineage) -> bool {
         self.answers
             .keys()
@@ -67,7 +71,7 @@ impl Offers {
     }
 }
 
-/// Performs one write in strong mode, at most once.
+/// Performs one write to a strongly consistent global table, at most once.
 ///
 /// # Errors
 /// When no second region answers in time, or the partition has another leader.
@@ -99,11 +103,13 @@ async fn write_in_rounds(
             continue;
         };
         let is_item = partition.register(key)?.chosen.ballot == version.lineage.ballot;
-        // A rejected write proposes its base version unchanged: the rejection is valid only if that version is the newest.
+        // A write that is rejected, as by a failed condition, proposes the current item version unchanged. The rejection is valid
+        // only if Paxos confirms that version as the newest.
         let written = match offers.within(&version.lineage)? {
             Some(done) => Some(done),
             None => match partition.evaluate_from(&version, leader.now_ms(), op, &turn) {
-                // Commit the pending base version first, or it would appear in no region's stream.
+                // The item version that this write modifies is accepted but not yet committed. Commit it first, or it would appear
+                // in no region's stream.
                 Ok(_) if !is_item => None,
                 Ok((image, answer)) => {
                     offers.answers.insert(ballot, answer.clone());

@@ -13,7 +13,7 @@ use crate::send::{Progress, Sender};
 use crate::slew::slew;
 use crate::strong::finish;
 
-/// Interval for polling the replication plan and the leadership.
+/// The interval at which a global table's partition checks whether its replication configuration or its leader has changed.
 const POLL_EVERY: Duration = Duration::from_millis(100);
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
 /// A Paxos ballot that is pending for this long counts as abandoned by its writer.
@@ -30,7 +30,7 @@ pub async fn follow(leader: &impl Leader, revision: u64, plan: &Plan) -> Result<
     Ok(())
 }
 
-/// Whether the partition has replication or purging work for [`keep`].
+/// Whether a global table's partition has writes to replicate or rows to purge, so that [`keep`] must run.
 #[must_use]
 pub fn has_work(sharing: &Sharing) -> bool {
     !sharing.peers.is_empty() || sharing.has_waste()
@@ -118,7 +118,8 @@ async fn finish_orphans(leader: &impl Leader) -> Result<(), Trouble> {
     let mut before = BTreeSet::new();
     while partition.is_strong() {
         let now = BTreeSet::from_iter(partition.promises(&partition.spec().range.into())?.found);
-        // Errors are ignored: the next poll retries these ballots, and the replication senders report an unreachable region.
+        // Errors are ignored: the next poll retries the abandoned Paxos rounds, and the replication tasks report an unreachable
+        // region.
         join_all(
             now.intersection(&before)
                 .map(|(key, ballot)| finish(leader, key, *ballot)),

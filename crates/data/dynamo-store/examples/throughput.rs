@@ -13,7 +13,7 @@ use quorate_dynamo_store::{
     PartitionSpec, Store, TableKey, WriteOp,
 };
 
-/// Writes of each measurement.
+/// The number of writes in each benchmark run.
 const WRITES: usize = 120_000;
 /// The number of distinct items written.
 const ITEMS: usize = 60_000;

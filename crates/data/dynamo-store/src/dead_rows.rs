@@ -14,7 +14,7 @@ use crate::partition::Shared;
 
 /// Below this number, tombstones are ignored: they cost a read next to nothing.
 const FEW: u64 = 1_000;
-/// A large store is compacted to reclaim space once one row in this many is a tombstone.
+/// A large store is compacted to reclaim space once at least one in `DEAD_SHARE` rows is a tombstone.
 const DEAD_SHARE: u64 = 4;
 const DEAD_MIN: u64 = 20_000;
 const BYTES_MIN: u64 = 64 << 20;
@@ -41,9 +41,10 @@ impl DeadRows {
 }
 
 impl Shared {
-    /// Bounds a scan over tombstones. Returns the key at which to stop, so that the scan of `rows` meets at most `count` rows of
-    /// each file with many tombstones. None if the whole range is within that bound. The key belongs to a row or a tombstone, so a
-    /// client can resume from it.
+    /// Limits the work of a scan over tombstones, by returning the key at which the scan of `rows` must stop.
+    ///
+    /// Up to that key, the scan meets at most `count` entries of each tombstone-heavy SSTable. None if the whole range is within
+    /// that limit. The key belongs to a row or a tombstone, so a client can resume from it.
     pub(crate) fn fence(
         &self,
         rows: &Range<Vec<u8>>,
@@ -100,7 +101,7 @@ impl Shared {
         self.rows.raw().rotate_memtable_and_wait()?;
         let tree = &self.rows.raw().tree;
         let all = (tree.approximate_len() as u64).max(1);
-        // Each tombstone hides about one row.
+        // Estimate the share of live rows: each tombstone counts as one entry, and shadows about one more.
         let live_percent = all.saturating_sub(2 * tree.tombstone_count()) * 100 / all;
         let needed = tree.disk_space() / 100 * live_percent * 2;
         if quorate_journal::free_bytes(self.rows.raw().path()).map_err(fjall::Error::from)? < needed

@@ -6,7 +6,7 @@ use quorate_dynamo_lang::{AttributeValue, EncodedKey, Item, KeySchema, value_byt
 use crate::record::{self, Record};
 use crate::spec::{GlobalIndex, IndexProjection, LocalIndex, PartitionSpec, row_key};
 
-/// An index's projection of items.
+/// The attributes of an item that a secondary index stores: its keys and its projection.
 pub(crate) struct ItemView<'a> {
     projection: &'a IndexProjection,
     keys: Vec<&'a str>,
@@ -96,7 +96,7 @@ pub(crate) fn global_key(
     row_key(&index.schema, Some(&spec.schema), item).map(|key| key.0)
 }
 
-/// When the item expires, in seconds since 1970; nothing when it has no such number.
+/// The item's TTL, in seconds since 1970; none if its TTL attribute is missing or is no valid number.
 pub(crate) fn expiry(spec: &PartitionSpec, item: &Item) -> Option<u64> {
     let AttributeValue::N(number) = item.get(spec.ttl_attribute.as_ref()?)? else {
         return None;

@@ -13,7 +13,7 @@ use crate::record;
 use crate::sharing::ShareEffect;
 use crate::spec::{GlobalIndex, PartitionId, SourceId, TxnId, position_of};
 
-/// One state change in a partition's Raft log. Callers serialize those that they build with [`Effect::encode`].
+/// One state change of a partition, as its Raft log stores it. Serialize it with [`Effect::encode`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Effect {
@@ -31,21 +31,21 @@ pub enum Effect {
         /// The transaction to abort.
         txn: TxnId,
     },
-    /// Removes outbox entries that their GSIs have confirmed.
+    /// Removes the queued GSI updates (outbox entries) that the GSIs have confirmed.
     TrimOutbox {
-        /// The last sequence number to remove.
+        /// The sequence number of the last queued GSI update to remove.
         upto: u64,
     },
     /// Ordered entries for a GSI partition. Entries that were already applied are skipped.
     IndexBatch {
-        /// The base partition that sends the entries.
+        /// The base table partition that sends the GSI updates.
         source: SourceId,
-        /// The entries from `outbox` that belong to this partition.
+        /// The GSI updates whose rows belong to the receiving partition.
         entries: Vec<OutboxEntry>,
     },
     /// Makes a GSI partition reject this base partition's batches from a lower generation, that is, from before its split.
     Fence {
-        /// The base partition and its lowest accepted generation.
+        /// The base table partition, and the lowest split generation from which its GSI updates are still accepted.
         source: SourceId,
     },
     /// Splits the partition: the upper part of its hash range goes to a new partition.
@@ -66,13 +66,13 @@ pub enum Effect {
         /// The TTL attribute.
         ttl_attribute: Option<String>,
     },
-    /// Adds existing items to the outbox for one GSI. Returns the row at which to resume.
+    /// Backfills one GSI: queues a page of existing items as updates for it. Returns the row at which to resume.
     Backfill {
-        /// The index.
+        /// The number of the GSI to backfill.
         index: u16,
         /// The row to resume after; none at the start.
         after: Option<Vec<u8>>,
-        /// How many items at most.
+        /// The most items to backfill in this step.
         limit: u32,
     },
     /// As `Commit`, with the commit timestamp that all of the transaction's partitions share.
@@ -82,19 +82,19 @@ pub enum Effect {
         /// The commit timestamp.
         stamp_ms: u64,
     },
-    /// Sets the change consumers, unless the partition has a later revision of the list.
+    /// Sets the streams and backups that consume the partition's changes, unless the partition has a later revision of that list.
     SetTaps {
-        /// All change consumers of the table.
+        /// All streams and backups of the table.
         taps: Taps,
         /// A lower bound for the timestamps of later writes.
         clock_ms: u64,
     },
-    /// Trims some of the change log entries that no consumer needs.
+    /// Trims some of the change log entries that no stream or backup needs.
     Release {
-        /// For each consumer, the sequence number below which it needs no changes.
+        /// For each stream or backup, the sequence number below which it needs no changes.
         taps: Vec<(TapId, Sequence)>,
     },
-    /// An effect of global table replication.
+    /// A Raft log entry of global table replication.
     Share(ShareEffect),
 }
 
@@ -155,9 +155,9 @@ pub(crate) struct TxnRecord {
 /// One change for a global index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutboxEntry {
-    /// The entry's increasing sequence number in the outbox.
+    /// The GSI update's sequence number in the base partition's queue (outbox).
     pub sequence: u64,
-    /// The index that it is for.
+    /// The number of the GSI that this update is for.
     pub index: u16,
     pub(crate) version: u64,
     pub(crate) base_position: u64,
@@ -220,7 +220,7 @@ pub enum Outcome {
     Stale,
     /// The partition's state forbids the log entry: an item is locked, a split point is outside the range, or the sender is fenced.
     Refused,
-    /// A backfill reached this row; none at the end.
+    /// A GSI backfill has reached this row; none once it has covered the whole partition.
     Next(Option<Vec<u8>>),
 }
 

@@ -7,7 +7,7 @@ use crate::spec::TxnId;
 /// The store itself failed: nothing about the request.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The database below failed.
+    /// The underlying fjall database failed.
     #[error("storage: {0}")]
     Engine(#[from] fjall::Error),
     /// Reading or writing a snapshot or a temporary file failed.
@@ -51,7 +51,7 @@ pub enum ReadError {
     /// AWS's `ValidationException`.
     #[error(transparent)]
     Validation(#[from] ValidationError),
-    /// The key's hash position is not in this partition's range.
+    /// The key hashes outside this partition's range.
     #[error("the key belongs to another partition")]
     WrongPartition,
     /// The store failed.
@@ -71,10 +71,10 @@ pub enum WriteError {
     /// AWS's `ValidationException`, as for an item that is too large.
     #[error(transparent)]
     Validation(#[from] ValidationError),
-    /// A transaction that has not ended holds the item.
+    /// The item is locked by this prepared transaction, which is not yet committed or aborted.
     #[error("the item is locked by a transaction")]
     Conflict(TxnId),
-    /// The key's hash position is not in this partition's range.
+    /// The key hashes outside this partition's range.
     #[error("the key belongs to another partition")]
     WrongPartition,
     /// The item has in-flight writes that this one cannot be pipelined behind. Wait until they are applied.

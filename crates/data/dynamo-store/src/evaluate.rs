@@ -106,14 +106,14 @@ pub(crate) enum Basis<'a> {
     Given(Option<&'a Image>),
 }
 
-/// The result of evaluating one operation.
+/// The result of evaluating one item's put, update, delete or condition check.
 pub(crate) struct OneWrite {
     pub(crate) key: ItemKey,
     pub(crate) write: Option<WriteEffect>,
     pub(crate) answer: WriteAnswer,
 }
 
-/// An item as a write leaves it.
+/// An item's state after a write.
 struct Change<'a> {
     item: Option<Cow<'a, Item>>,
     updated_old: Option<Item>,
@@ -159,7 +159,7 @@ impl Evaluation<'_> {
             new_bytes,
             ..WriteAnswer::default()
         };
-        // In a global table, even a local no-op write must win over older writes in other regions.
+        // In a global table, even a write that changes nothing gets a timestamp: it must win over older writes in other regions.
         let is_stamped = !self.state.head.sharing.peers.is_empty()
             && !matches!(op, WriteOp::Check { .. } | WriteOp::Expire { .. });
         let write = if new_item == old_item && !is_stamped {
@@ -294,7 +294,7 @@ impl Evaluation<'_> {
     ) -> WriteEffect {
         let spec = self.spec();
         let old_item = old.map(|record| &record.item);
-        // Keep the version above the stored one, even if this node's clock is behind that of the last writer.
+        // Keep the item's new version above the stored one, even if this node's clock is behind that of the last writer.
         let version = (self.now_ms << 16).max(old.map_or(0, |record| record.version + 1));
         let mut rows = IndexRows {
             old: old_item,
@@ -372,7 +372,7 @@ fn signed(bytes: usize) -> i64 {
     i64::try_from(bytes).unwrap_or(i64::MAX)
 }
 
-/// Compares an item's rows in indexes, before and afterwards.
+/// Computes how a write changes an item's rows in the secondary indexes.
 struct IndexRows<'a> {
     old: Option<&'a Item>,
     new: Option<&'a Item>,

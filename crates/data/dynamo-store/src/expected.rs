@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use crate::bytes::Bytes;
 use crate::spec::ItemKey;
 
-/// The newest image of an item.
+/// The state that an item will have once its newest in-flight write is applied.
 #[derive(Debug, Clone)]
 pub(crate) struct Image {
     serial: u64,
@@ -24,7 +24,7 @@ pub(crate) struct Image {
     pub(crate) stored: Option<Bytes>,
 }
 
-/// One partition's item images after its in-flight writes.
+/// For each item of a partition with uncommitted writes, the state that it will have once they are applied.
 #[derive(Debug, Default)]
 pub(crate) struct Images {
     by_key: Mutex<HashMap<Vec<u8>, Image>>,
@@ -63,7 +63,7 @@ impl Images {
     }
 }
 
-/// A guard that keeps an in-flight write's image registered until it is dropped.
+/// A guard for a pipelined write. While it lives, later writes of the item are evaluated against that write's result.
 #[derive(Debug)]
 pub struct Expected {
     images: Arc<Images>,

@@ -17,7 +17,7 @@ use crate::work::Work;
 /// Maximum outbox entries that one trim deletes. The sender trims before that many accumulate.
 const TRIM_MAX: usize = 65_536;
 
-/// A GSI partition's deduplication state for one base partition.
+/// The state with which a GSI partition deduplicates the updates from one base table partition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Arrived {
     generation: u32,
@@ -139,8 +139,8 @@ impl Work<'_> {
         Ok(Outcome::Applied)
     }
 
-    /// Applies an outbox entry to the GSI, unless the row has a newer version. After a split, two base partitions may send the
-    /// same entry.
+    /// Applies one queued update to the GSI, unless the row has a newer version. After a split, two base partitions may send the
+    /// same update.
     fn take(&mut self, entry: OutboxEntry) -> Result<(), StoreError> {
         let row = layout::row(self.spec().table, Space::Items, &entry.row.0);
         if let Some(bytes) = self.get(&row)? {

@@ -13,7 +13,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::spec::ItemKey;
 
-/// The longest wait for all of a request's keys.
+/// The timeout for acquiring the in-memory locks on all of a request's keys.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The error when waiting for key latches times out.
@@ -23,7 +23,7 @@ pub struct LatchTimeout;
 
 type Held = Mutex<HashMap<u64, Arc<AsyncMutex<()>>>>;
 
-/// The latches of one partition.
+/// The in-memory key locks (latches) of one partition.
 #[derive(Debug, Default)]
 pub(crate) struct LatchTable {
     held: Arc<Held>,
@@ -33,7 +33,8 @@ pub(crate) struct LatchTable {
 /// failed.
 #[derive(Debug)]
 pub struct Latch {
-    // Declared before the entries, to drop first: a guard holds a reference to its mutex.
+    // The mutex guards. They are declared first so that they drop first: each holds a reference to its mutex, which the cleanup
+    // counts.
     guards: Vec<OwnedMutexGuard<()>>,
     entries: Vec<Entry>,
 }
@@ -49,7 +50,8 @@ struct Entry {
 impl Drop for Entry {
     fn drop(&mut self) {
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
-        // Only the table's reference and this one are left: nobody else waits, and nobody can come while the table is locked.
+        // Only the lock table and this entry still refer to the mutex. So nobody waits for it, and nobody can start to while the
+        // table is locked.
         if Arc::strong_count(&self.mutex) == 2 {
             held.remove(&self.hash);
         }

@@ -54,7 +54,7 @@ pub(crate) enum Space {
 }
 
 impl Space {
-    /// The row kinds that every table may have, and whose keys begin with a hash position.
+    /// The kinds of rows that every table may have, and whose storage keys begin with the hash of the partition key.
     pub(crate) const BY_POSITION: [Space; 6] = [
         Space::Items,
         Space::Locks,

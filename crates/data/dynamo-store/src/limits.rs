@@ -4,7 +4,7 @@
 const COLLECTION_BYTES_MAX: u64 = 10 * 1_024 * 1_024 * 1_024;
 /// The most bytes of items that one page of a query or a scan reads: 1 MB.
 const PAGE_BYTES_MAX: u64 = 1_024 * 1_024;
-/// Items in one page of cross-region replication. Our own limit: the receiver's writes wait behind each page.
+/// The most items in one page of cross-region replication. It is not AWS's limit: the receiver's writes wait behind each page.
 const SHARED_PAGE_ITEMS: usize = 500;
 /// Tombstones that one page may skip. Our own limit: skipping this many takes about 0.1 s.
 const PAGE_DEAD_ROWS: usize = 100_000;

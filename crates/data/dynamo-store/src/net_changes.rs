@@ -11,7 +11,7 @@ use crate::changes::Change;
 use crate::error::StoreError;
 use crate::record;
 
-/// Changes by their items.
+/// An on-disk map from each item's key to the net result of its changes.
 pub struct NetChanges {
     rows: Keyspace,
     _db: Database,
@@ -49,7 +49,7 @@ impl NetChanges {
         Ok(self.rows.raw().contains_key(change.row())?)
     }
 
-    /// One change for each item.
+    /// Iterates over the net change of each item.
     pub fn all(&self) -> impl Iterator<Item = Result<Change, StoreError>> {
         self.rows
             .iter()

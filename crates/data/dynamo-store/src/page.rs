@@ -19,10 +19,10 @@ const UNIT_BYTES: u64 = 4_096;
 /// Rows, including tombstones, in the first chunk that a page scans. Later chunks are larger.
 const FIRST_STRETCH: usize = 128;
 
-/// Which rows are read.
+/// Whether a query or scan reads the partition's own rows or those of an LSI.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IndexRef {
-    /// The partition's own: a table's items, or a global index's rows.
+    /// The partition's own rows: a table's items, or a GSI's rows.
     Table,
     /// The rows of the LSI with this number.
     Local(u16),
@@ -33,7 +33,7 @@ pub enum IndexRef {
 pub struct Wanted {
     /// The most rows to read, before the filter.
     pub limit: Option<u32>,
-    /// Bytes after which no further row is read; a page's limit if none is given.
+    /// The size in bytes after which no further row is read. The default is the store's page size limit.
     pub bytes_max: Option<u64>,
     /// The filter on the rows read.
     pub filter: Option<Condition>,
@@ -48,7 +48,7 @@ pub struct Wanted {
 /// Part of a query's or a scan's answer.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Page {
-    /// The items, unless only the count is wanted.
+    /// The page's items; empty if the request asks only for the count.
     pub items: Vec<Item>,
     /// The number of rows that passed the filter.
     pub count: u32,
@@ -119,7 +119,7 @@ pub(crate) fn decode_parts(schemas: &[KeySchema], key: &[u8]) -> Result<Item, St
     Ok(item)
 }
 
-/// The row that an exclusive start key names.
+/// The storage key of the row that an `ExclusiveStartKey` names.
 pub(crate) fn start_row(
     spec: &PartitionSpec,
     index: IndexRef,
@@ -155,7 +155,8 @@ pub(crate) struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// Reads one page, in chunks of growing size. So a page that fills quickly pays little for the check of the tombstone limit.
+    /// Reads one page of results, scanning in chunks of growing size. Each chunk needs a search for tombstones, so a page that
+    /// fills quickly stays cheap.
     pub(crate) fn page(&self, mut rows: Range<Vec<u8>>, forward: bool) -> Result<Page, ReadError> {
         let shared = &self.inner.shared;
         let mut page = Page::default();

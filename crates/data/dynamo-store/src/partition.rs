@@ -41,8 +41,8 @@ pub(crate) struct Described {
     pub(crate) revision: u32,
     /// The partition's split generation, incremented with each split.
     pub(crate) generation: u32,
-    /// The sender ids that this partition's GSI updates had before a split. GSIs must fence them off before they accept this
-    /// partition's entries.
+    /// The ids under which this partition sent GSI updates before a split. A GSI must refuse updates from those ids before it
+    /// accepts this partition's.
     pub(crate) fences: Vec<SourceId>,
 }
 
@@ -56,7 +56,7 @@ pub(crate) enum Status {
     Removing,
 }
 
-/// Partition metadata that changes with every batch.
+/// Partition metadata that changes with every batch of applied Raft log entries.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Head {
     pub(crate) status: Status,
@@ -65,13 +65,13 @@ pub(crate) struct Head {
     pub(crate) bytes: u64,
     pub(crate) outbox_next: u64,
     pub(crate) outbox_len: u64,
-    /// The outbox (the queue of GSI updates) has only tombstones below this sequence number, so reads skip them. The first trim
-    /// after a start sets it.
+    /// The queue of GSI updates (outbox) has only tombstones below this sequence number, so reads skip them. The first trim after
+    /// startup sets it.
     #[serde(skip)]
     pub(crate) outbox_floor: u64,
     /// The number of keys locked by prepared transactions.
     pub(crate) locks: u64,
-    /// The change log's metadata. It has its own row, which exists only once the partition has had a change consumer.
+    /// The change log's metadata. It is stored in its own row, which exists only once the table has had a stream or a backup.
     #[serde(skip)]
     pub(crate) log: ChangeLog,
     /// The global table state. It has its own row, which exists only for a global table.
@@ -138,7 +138,7 @@ pub(crate) struct Inner {
 pub struct PartitionStats {
     /// The number of items or index rows. Approximate after a split, since each half starts from an earlier measurement.
     pub items: u64,
-    /// Their bytes by DynamoDB's rules.
+    /// The size of the partition's items or index rows in bytes, by DynamoDB's rules.
     pub bytes: u64,
     /// The number of queued GSI updates that are not yet acknowledged.
     pub outbox: u64,
@@ -151,9 +151,9 @@ pub struct PartitionStats {
 pub struct ReadItem {
     /// The item.
     pub item: Option<Item>,
-    /// Its version; 0 without an item. The upper 48 bits are the writer's milliseconds.
+    /// The item's version; 0 if there is no item. The upper 48 bits are the writer's clock in milliseconds.
     pub version: u64,
-    /// Its size by DynamoDB's rules.
+    /// The item's size by DynamoDB's rules.
     pub bytes: usize,
     /// The transaction that has locked the item.
     pub locked: Option<TxnId>,
@@ -182,7 +182,7 @@ impl Partition {
         }
     }
 
-    /// Its id.
+    /// The partition's id.
     #[must_use]
     pub fn id(&self) -> PartitionId {
         self.inner.id
@@ -203,8 +203,8 @@ impl Partition {
         }
     }
 
-    /// The pre-split sender ids that each GSI partition must fence off before it accepts this partition's updates. Their batches
-    /// may still be in flight.
+    /// The ids under which this partition sent GSI updates before a split. Such batches may still be in flight. So each GSI
+    /// partition must refuse those ids before it accepts this partition's updates.
     #[must_use]
     pub fn fences(&self) -> Vec<SourceId> {
         self.inner.state().described.fences.clone()
@@ -276,8 +276,8 @@ impl Partition {
         self.inner.turns.lock(std::slice::from_ref(key)).await
     }
 
-    /// Makes later writes of `key` in the same leader term (`epoch`) evaluate against the result of `evaluated`, while the
-    /// returned guard lives. Call it under the key's latch, before proposing the effect.
+    /// Pipelines writes of `key`: while the returned guard lives, later writes in the same Raft term (`epoch`) are evaluated
+    /// against the result of `evaluated`. Call it under the key's latch, before proposing the write to Raft.
     #[must_use]
     pub fn expect(&self, key: &ItemKey, epoch: u64, evaluated: &mut Evaluated) -> Option<Expected> {
         let (revision, stored) = evaluated.image.take()?;

@@ -64,7 +64,7 @@ pub(crate) fn remove_range(
     Ok(batch.commit()?)
 }
 
-/// Removes the partition's metadata rows, except for its specification and its status row (head).
+/// Removes the partition's metadata rows, except for the two that hold its specification and its status.
 pub(crate) fn remove_own(shared: &Shared, id: PartitionId) -> Result<(), StoreError> {
     let mut batch = shared.db.batch();
     for prefix in own_prefixes(id) {

@@ -12,7 +12,7 @@ const FORMAT: u8 = 1;
 /// An item as it is stored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Record {
-    /// Grows with each write of the item. The upper 48 bits are the writer's milliseconds.
+    /// The item's version, which grows with each write. The upper 48 bits are the writer's clock in milliseconds.
     pub(crate) version: u64,
     /// The item's size by DynamoDB's rules.
     pub(crate) bytes: u32,

@@ -32,9 +32,9 @@ const VERSION: u8 = 1;
 const VERSION_TAPPED: u8 = 2;
 /// The snapshot format that also includes a global table's rows.
 const VERSION_SHARED: u8 = 3;
-/// Bytes after which a frame is written.
+/// A snapshot frame is written out once it has this many bytes.
 const FRAME_BYTES: usize = 256 * 1_024;
-/// The longest frame that is read: one row may come on top, and an item has at most 400 KB.
+/// The size limit of a snapshot frame that is read. A frame may exceed its target size by one row, and an item has at most 400 KB.
 const FRAME_BYTES_MAX: usize = 16 * 1_024 * 1_024;
 
 impl Partition {

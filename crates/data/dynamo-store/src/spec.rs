@@ -18,7 +18,7 @@ pub struct TableKey(pub u64);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct TxnId(pub u128);
 
-/// A base partition as the sender of index entries. A split raises the generation.
+/// Identifies a base table partition as the sender of GSI updates. Each split of the partition increments the generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SourceId {
     /// The partition.
@@ -37,7 +37,7 @@ pub struct HashRange {
 }
 
 impl HashRange {
-    /// Every position.
+    /// The whole hash space.
     pub const ALL: HashRange = HashRange {
         first: 0,
         last: u64::MAX,
@@ -49,7 +49,7 @@ impl HashRange {
         self.first <= position && position <= self.last
     }
 
-    /// Whether both have a position in common.
+    /// Whether the two hash ranges overlap.
     #[must_use]
     pub fn overlaps(&self, other: &HashRange) -> bool {
         self.first <= other.last && other.first <= self.last
@@ -63,18 +63,18 @@ pub enum IndexProjection {
     KeysOnly,
     /// The keys and the listed attributes.
     Include(Vec<String>),
-    /// All.
+    /// All attributes of the item.
     All,
 }
 
 /// An index with the table's hash key and another range key, kept with the items.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalIndex {
-    /// Its name.
+    /// The LSI's name.
     pub name: String,
-    /// Its number within the table; never used again for another.
+    /// The LSI's number within its table; never reused.
     pub id: u16,
-    /// Its range attribute.
+    /// The name and type of the LSI's sort key.
     pub range: (String, ScalarType),
     /// The projected attributes.
     pub projection: IndexProjection,
@@ -83,11 +83,11 @@ pub struct LocalIndex {
 /// A GSI, with its own keys and partitions. A base partition only sends it changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GlobalIndex {
-    /// Its name.
+    /// The GSI's name.
     pub name: String,
-    /// Its number within the table; never used again for another.
+    /// The GSI's number within its table; never reused.
     pub id: u16,
-    /// Its keys.
+    /// The GSI's key schema.
     pub schema: KeySchema,
     /// The projected attributes.
     pub projection: IndexProjection,
@@ -100,7 +100,7 @@ pub enum PartitionKind {
     Base,
     /// A global index's rows.
     IndexOf {
-        /// The keys of the table, which end each row's key.
+        /// The base table's key schema. Each GSI row's storage key ends with the item's primary key.
         base: KeySchema,
     },
 }
@@ -110,13 +110,13 @@ pub enum PartitionKind {
 pub struct PartitionSpec {
     /// The table or GSI that owns the rows.
     pub table: TableKey,
-    /// Which part of the hash space.
+    /// The partition's range of the hash space.
     pub range: HashRange,
     /// The keys of the table, or of the index.
     pub schema: KeySchema,
     /// Local secondary indexes.
     pub local_indexes: Vec<LocalIndex>,
-    /// Global secondary indexes that are fed from here.
+    /// The GSIs to which this partition sends updates.
     pub global_indexes: Vec<GlobalIndex>,
     /// The TTL attribute, whose value is in seconds since 1970.
     pub ttl_attribute: Option<String>,
@@ -129,7 +129,7 @@ pub struct PartitionSpec {
 pub struct ItemKey(pub(crate) Vec<u8>);
 
 impl ItemKey {
-    /// Where in the hash space it lives.
+    /// The key's position in the hash space.
     #[must_use]
     pub fn position(&self) -> u64 {
         position_of(&self.0).unwrap_or(0)

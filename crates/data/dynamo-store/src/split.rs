@@ -15,7 +15,7 @@ use crate::spec::{HashRange, PartitionId, SourceId, position_of};
 use crate::transaction::txn_of;
 use crate::work::Work;
 
-/// Where a partition would be split into halves of about the same bytes.
+/// The point at which to split a partition into halves of about the same size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SplitPlan {
     /// The first hash position of the split's new (upper) partition.
@@ -113,7 +113,7 @@ impl Work<'_> {
             return Ok(Outcome::Refused);
         }
         if self.get(&layout::spec_row(right))?.is_some() {
-            // Partition ids are never reused, so an existing one means that this store disagrees with the Raft log.
+            // The split's new partition exists already. Ids are never reused, so this store disagrees with the Raft log.
             return Err(StoreError::Exists);
         }
         let mut left = Described::clone(&self.described);

@@ -28,7 +28,7 @@ use crate::spec::{PartitionId, PartitionSpec};
 #[derive(Default)]
 pub(crate) struct Registry {
     partitions: Mutex<BTreeMap<PartitionId, Partition>>,
-    /// Held while a partition is made, so that two cannot take one range.
+    /// Held while a partition is created, so that two partitions cannot claim the same hash range.
     creating: Mutex<()>,
 }
 

@@ -20,7 +20,8 @@ use crate::write::{WriteAnswer, WriteOp};
 /// A transaction's operations on this partition, evaluated.
 #[derive(Debug)]
 pub struct Prepared {
-    /// The effect to propose. The latch may be released once it is applied, because the transaction's locks then hold.
+    /// The Raft log entry to propose. The in-memory key latch may be released once it is applied, because the transaction's stored
+    /// locks then hold.
     pub effect: Vec<u8>,
     /// The answer of each operation, once the transaction is committed.
     pub answers: Vec<WriteAnswer>,
@@ -33,7 +34,7 @@ pub struct Lock {
     pub txn: TxnId,
     /// When it was prepared.
     pub at_ms: u64,
-    /// How many keys it holds here.
+    /// The number of keys that the transaction has locked in this partition.
     pub keys: usize,
 }
 
@@ -102,7 +103,7 @@ impl Partition {
     }
 }
 
-/// The transaction whose row this is.
+/// Extracts the transaction id from the storage key of a prepared transaction.
 pub(crate) fn txn_of(row: &[u8]) -> Result<TxnId, StoreError> {
     let id = row.last_chunk().ok_or(StoreError::Damaged("transaction"))?;
     Ok(TxnId(u128::from_be_bytes(*id)))

@@ -18,7 +18,7 @@ pub(crate) struct Work<'a> {
     pub(crate) described: Arc<Described>,
     pub(crate) head: Head,
     rows: HashMap<Vec<u8>, Option<Vec<u8>>>,
-    /// Partitions that a split made.
+    /// The partitions that splits in this write batch have created.
     pub(crate) born: Vec<(PartitionId, Described, Head)>,
     described_changed: bool,
 }
@@ -74,7 +74,7 @@ impl<'a> Work<'a> {
         let inside = |row: &[u8]| from <= row && row < to;
         let staged: Vec<_> = self.rows.iter().filter(|(row, _)| inside(row)).collect();
         let mut found = BTreeMap::new();
-        // Each staged row hides at most one of the database's.
+        // Read extra rows: each uncommitted write of this batch may shadow one row of the database.
         let enough = limit.saturating_add(staged.len());
         for row in self.inner.shared.rows.range(from..to).take(enough) {
             let (key, value) = row.into_inner()?;
@@ -97,7 +97,7 @@ impl<'a> Work<'a> {
         self.range(prefix, &layout::after(prefix), usize::MAX)
     }
 
-    /// Writes the batch, and then lets readers see the state that it makes.
+    /// Commits the write batch, and then publishes the partition's new state to readers.
     pub(crate) fn commit(self) -> Result<(), StoreError> {
         let rows = &self.inner.shared.rows;
         let mut batch = self.inner.shared.db.batch();

@@ -17,14 +17,14 @@ pub enum WriteOp {
     },
     /// Deletes the item.
     Delete {
-        /// Its key.
+        /// The item's key.
         key: Item,
         /// The condition on the existing item.
         condition: Option<Condition>,
     },
     /// Updates the item, or creates it.
     Update {
-        /// Its key.
+        /// The item's key.
         key: Item,
         /// The update to apply.
         update: Update,
@@ -33,16 +33,16 @@ pub enum WriteOp {
     },
     /// A transaction's condition check: the item is locked and its condition evaluated, but nothing is written.
     Check {
-        /// Its key.
+        /// The item's key.
         key: Item,
         /// The condition on the existing item.
         condition: Condition,
     },
     /// A TTL deletion: deletes the item only if it is still expired.
     Expire {
-        /// Its key.
+        /// The item's key.
         key: Item,
-        /// Seconds since 1970.
+        /// The current time, in seconds since 1970.
         now_s: u64,
     },
     /// A put of an item from a backup or another region. It is accepted even if it violates the key schema of an index created
@@ -54,7 +54,7 @@ pub enum WriteOp {
 }
 
 impl WriteOp {
-    /// The item or the key that names what is written.
+    /// The attributes that identify the item being written: the whole item for a put, else its key.
     #[must_use]
     pub fn key(&self) -> &Item {
         match self {
@@ -80,11 +80,12 @@ impl WriteOp {
 /// The result of evaluating a write.
 #[derive(Debug)]
 pub struct Evaluated {
-    /// The effect to propose to the log; none if nothing changes.
+    /// The entry to propose to the Raft log; none if the write changes nothing.
     pub effect: Option<Vec<u8>>,
-    /// The response, sent once the effect is applied, or at once if there is none.
+    /// The response. It is sent once the write's Raft log entry is applied, or at once if there is none.
     pub answer: WriteAnswer,
-    /// The item's new image, and the index definitions that it was evaluated with; none when nothing changes.
+    /// The revision of the index definitions that the write was evaluated with, and the item after the write. None when nothing
+    /// changes.
     pub(crate) image: Option<(u32, Option<Bytes>)>,
 }
 
@@ -114,7 +115,7 @@ pub struct WriteAnswer {
 pub struct IndexUnits {
     /// The index's number.
     pub index: u16,
-    /// Whether it is a local one.
+    /// Whether the index is an LSI.
     pub local: bool,
     /// Write units: one for each started KB of the deleted row and of the inserted row.
     pub units: u64,

@@ -22,22 +22,25 @@ use crate::routing::Position;
 
 /// The name of the internal table of transaction decisions. It is not a valid name for a user's table.
 pub(crate) const TABLE: &str = ":ledger";
-/// The ledger table's partition key attribute.
+/// The partition key attribute of the internal table of transaction decisions.
 pub(crate) const KEY: &str = "id";
-/// The TTL attribute of the ledger's items, in Unix seconds.
+/// The TTL attribute of the internal table of transaction decisions, in Unix seconds.
 pub(crate) const EXPIRES: &str = "expires";
-/// The attribute with the decision: true for commit.
+/// The attribute that stores a transaction's decision: true for commit.
 const COMMIT: &str = "commit";
-/// The attribute with a commit's timestamp. Decisions of format 1 have none, as change capture did not exist then.
+/// The attribute that stores a transaction's commit timestamp. Decisions of storage format 1 have none, as that format has no
+/// streams or backups.
 const STAMP: &str = "stamp";
-/// The attribute with the digest of the bytes of the request that used a token.
+/// The attribute that stores the digest of the raw bytes of the request that used an idempotency token.
 const FINGERPRINT: &str = "fingerprint";
-/// The digest of the request's content. Records of older gateways have none.
+/// The attribute that stores the digest of the canonical content of the request that used an idempotency token. Older gateways do
+/// not write it.
 const CONTENT: &str = "content";
 
 /// The deadline for a coordinator's commit, counted from the transaction's start.
 pub(crate) const COMMIT_WITHIN_MS: u64 = 60_000;
-/// How long an abort decision is kept. This minus `COMMIT_WITHIN_MS` is the tolerated clock skew.
+/// How long a transaction's abort decision is kept. Its excess over the commit deadline, `COMMIT_WITHIN_MS`, is the tolerated clock
+/// skew.
 const ABORT_KEPT_S: u64 = 3_600;
 /// How long AWS keeps a `ClientRequestToken`.
 pub(crate) const TOKEN_KEPT_S: u64 = 600;
@@ -54,7 +57,7 @@ pub(crate) struct RequestToken {
 }
 
 impl RequestToken {
-    /// Whether the token was used for the same request before.
+    /// Whether the stored record of this idempotency token, `item`, belongs to the same request.
     pub(crate) fn was_used_for(&self, item: &Item) -> bool {
         let kept = |name: &str| match item.get(name) {
             Some(AttributeValue::S(text)) => Some(text),
@@ -114,7 +117,7 @@ fn schema() -> KeySchema {
     KeySchema::of((KEY, ScalarType::S), None)
 }
 
-/// The hash position of the ledger table's item with this id.
+/// The hash position of the item with this id, in the internal table of transaction decisions.
 pub(crate) fn position(id: &str) -> Position {
     let encoded = schema()
         .encode(&key(id))
@@ -126,7 +129,7 @@ pub(crate) fn position(id: &str) -> Position {
     }
 }
 
-/// The key of an item of the ledger.
+/// The primary key for this id, in the internal table of transaction decisions.
 pub(crate) fn key(id: &str) -> Item {
     [(KEY.to_owned(), AttributeValue::S(id.to_owned()))].into()
 }
@@ -136,7 +139,7 @@ pub(crate) fn decision_id(txn: TxnId) -> String {
     format!("txn/{:032x}", txn.0)
 }
 
-/// The ledger table's item id for an idempotency token.
+/// The id under which an idempotency token is stored, in the internal table of transaction decisions.
 pub(crate) fn token_id(token: &str) -> String {
     format!("token/{token}")
 }
@@ -176,7 +179,7 @@ pub(crate) fn decide(txn: TxnId, decision: Decision, now_s: u64) -> WriteOp {
     }
 }
 
-/// Parses a decision from its ledger item.
+/// Parses a transaction's stored decision.
 pub(crate) fn decided(item: &Item) -> Decision {
     if item.get(COMMIT) != Some(&AttributeValue::Bool(true)) {
         return Decision::Abort;
@@ -190,7 +193,7 @@ pub(crate) fn decided(item: &Item) -> Decision {
     }
 }
 
-/// The write that forgets a decision that every partition has carried out.
+/// The write that deletes a transaction's decision, once every partition has applied it.
 pub(crate) fn forget(txn: TxnId) -> WriteOp {
     WriteOp::Delete {
         key: key(&decision_id(txn)),
@@ -215,7 +218,7 @@ pub(crate) fn use_token(token: &RequestToken, now_s: u64) -> WriteOp {
     }
 }
 
-/// Whether a ledger item's TTL has passed.
+/// Whether the TTL of a stored transaction decision or idempotency token has passed.
 pub(crate) fn has_expired(item: &Item, now_s: u64) -> bool {
     match item.get(EXPIRES) {
         Some(AttributeValue::N(expires)) => *expires <= number(now_s),

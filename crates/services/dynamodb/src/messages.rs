@@ -18,7 +18,7 @@ use crate::model::{IndexNumber, PartitionNumber};
 
 /// The RPC method for requests to a partition's replica.
 pub(crate) const PARTITION: &str = "dynamodb.partition";
-/// The method that asks a node about all its replicas.
+/// The RPC method that asks a node for the status of all its replicas.
 pub(crate) const CENSUS: &str = "dynamodb.census";
 /// The method that asks a node whether it runs a job that fills a table or an index.
 pub(crate) const FILLS: &str = "dynamodb.fills";
@@ -77,14 +77,14 @@ pub(crate) enum Op {
         decision: Decision,
         position: u64,
     },
-    /// At the ledger table: decide a transaction's outcome. The first request wins.
+    /// Records a transaction's outcome, in a partition of the internal table of decisions. The first request wins.
     Decide {
         txn: TxnId,
         wanted: Decision,
         begun_ms: u64,
     },
-    /// A base partition's updates for a GSI partition. Delayed batches from the pre-split sources in `fences` are refused from
-    /// then on.
+    /// A base table partition's updates for a GSI partition. `fences` lists the sender's ids from before a split, whose delayed
+    /// updates are refused from then on.
     Index {
         fences: Vec<SourceId>,
         source: SourceId,
@@ -104,13 +104,14 @@ pub(crate) enum Op {
     Changes(ChangeOp),
     /// Writes that fill a table which is being created.
     Load(Vec<WriteOp>),
-    /// At the leader: a request from another region.
+    /// A global table replication request from another region, for the partition's leader.
     Peer(MemberId, Box<Ask>),
     /// At the leader that owns this hash position: report the cross-region replication progress.
     Standing(u64, Word),
-    /// At the leader: the rows of a new global index, for the items from this row on. Only for nodes that support bulk loads.
+    /// Asks the leader for a new GSI's rows, derived from a page of items that starts at this storage key. Only for nodes that
+    /// support bulk loads.
     IndexRows(IndexNumber, Vec<u8>),
-    /// Waits for the GSIs like `Feed`, with a longer timeout. Only test mode sends it, where all nodes run one version.
+    /// Waits until the GSIs have caught up, for at most this long. Only test mode sends it, where all nodes run one version.
     FeedWithin(std::time::Duration),
 }
 
@@ -124,10 +125,11 @@ pub(crate) enum Decision {
     },
 }
 
-/// A request of streams and backups.
+/// A request to a partition's change log, on behalf of a stream or a backup.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum ChangeOp {
-    /// Reports the extent of the partition's change log, after updating its change consumers. See `PartitionCalls::extents`.
+    /// Updates the partition's list of streams and backups, and reports its hash range and change log metadata. See
+    /// `PartitionCalls::extents`.
     Extent {
         position: u64,
         taps: Taps,
@@ -137,7 +139,7 @@ pub(crate) enum ChangeOp {
     Shard(ShardRead),
     /// Reads the first page of changes in this range of the change log.
     Page(Range<Sequence>),
-    /// This change consumer no longer needs the changes before this sequence number.
+    /// This stream or backup no longer needs the changes before this sequence number.
     Release(TapId, Sequence),
     /// Reads a page of items, starting at this storage key.
     Copy(Vec<u8>),
@@ -280,11 +282,11 @@ pub(crate) struct Census;
 pub(crate) struct Counted {
     pub(crate) partition: PartitionNumber,
     pub(crate) measured: Measured,
-    /// The index of the last entry of its log.
+    /// The index of the last entry of the replica's Raft log.
     pub(crate) last: u64,
     /// On the leader: the index up to which each replica has the leader's log.
     pub(crate) matched: Vec<(NodeId, u64)>,
-    /// The changes that other regions do not have yet.
+    /// The replication backlog for each other region of a global table.
     pub(crate) backlogs: BTreeMap<MemberId, Backlog>,
 }
 
@@ -293,7 +295,7 @@ pub(crate) struct Counted {
 pub(crate) enum Refusal {
     /// Another replica leads; the node is a hint.
     NotLeader(Option<NodeId>),
-    /// The key is not in this partition's range (any more), or the replica is not on this node.
+    /// The key is outside this partition's hash range, as after a split, or the replica is not on this node.
     Elsewhere,
     /// AWS's `ValidationException`, with its message.
     Invalid(String),
@@ -313,9 +315,9 @@ pub(crate) enum Side {
 /// A throughput limit of a table or a GSI.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Limit {
-    /// Units a second.
+    /// The limit in capacity units per second.
     pub(crate) rate: u64,
-    /// Seconds for which unused units are kept.
+    /// The number of seconds' worth of unused capacity that is kept for bursts.
     pub(crate) burst_s: u64,
 }
 
@@ -326,14 +328,14 @@ pub(crate) struct Draw {
     pub(crate) limit: Limit,
     /// Thousandths of capacity units that the gateway used beyond its last grant.
     pub(crate) owed: u64,
-    /// Thousandths of units that are asked for.
+    /// The requested capacity, in thousandths of a unit.
     pub(crate) want: u64,
 }
 
 /// A token bucket's reply to a request for capacity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Drawn {
-    /// Thousandths of units, `want` at most.
+    /// The granted capacity, in thousandths of a unit. It is at most the requested amount.
     pub(crate) granted: u64,
     /// If nothing was granted: the time to wait before retrying.
     pub(crate) wait_ms: u64,

@@ -140,7 +140,7 @@ impl Values {
             return Ok(AttributeValue::S(text));
         }
         let word = if self.take("'")? {
-            // A symbol such as 'true' or '5' is neither a Boolean nor a number.
+            // A quoted Ion symbol such as 'true' or '5' is neither a Boolean nor a number.
             Some(self.quoted("'")?)
                 .filter(|symbol| symbol.starts_with('$'))
                 .unwrap_or_default()
@@ -210,7 +210,8 @@ impl Values {
             return Err(Fault::Item(BAD));
         }
         let members = self.sequence("]", |from| match from.peek()? {
-            // Sets do not count towards the nesting depth, so nested sets would recurse without limit.
+            // Refuse an annotated value inside a set. Sets do not count towards the nesting depth, so nested sets would recurse
+            // without limit.
             Some(b'$' | b'\'') if !from.0.rest()?.starts_with(b"'''") => Err(Fault::Item(BAD)),
             _ => member(from.value(1)?).ok_or(Fault::Item(BAD)),
         })?;

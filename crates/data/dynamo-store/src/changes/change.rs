@@ -21,7 +21,7 @@ impl Image {
     }
 }
 
-/// One change of one item. An image that no consumer (stream or backup) requested is present, but empty.
+/// One change of one item, for streams and backups. A before or after image that none of them requested is present, but empty.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
     /// The change's timestamp: the earliest point in time whose restore includes it.
@@ -62,7 +62,8 @@ impl Change {
 /// and age out.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Entry {
-    /// The change log's monotonic clock at this row. A transaction's own timestamp may be lower.
+    /// The partition's monotonic clock when this change log row was written. The commit timestamp of a transaction in the row may
+    /// be lower.
     pub(super) at_ms: u64,
     pub(super) change: Option<Change>,
 }

@@ -16,27 +16,27 @@ impl Sequence {
     }
 }
 
-/// Identifies a change consumer within its table by its creation time in milliseconds.
+/// Identifies a consumer of a table's changes (a stream or a backup) by its creation time in milliseconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TapId(pub u64);
 
 /// A consumer of a table's changes: a stream or a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tap {
-    /// The consumer's id.
+    /// The id of this change consumer (a stream or a backup).
     pub id: TapId,
-    /// Whether the consumer receives further changes. A closed one keeps those that it has.
+    /// Whether this stream or backup receives further changes of the table. Once closed, it keeps the changes that it has.
     pub is_open: bool,
-    /// Whether the consumer needs the item's image before each change.
+    /// Whether this stream or backup needs the item's image before each change.
     pub old_images: bool,
-    /// Whether the consumer needs the item's image after each change.
+    /// Whether this stream or backup needs the item's image after each change.
     pub new_images: bool,
 }
 
-/// All change consumers of a table.
+/// All consumers of a table's changes: its streams and backups.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Taps {
-    /// Incremented with each change of the list, so that a delayed older update is ignored.
+    /// Incremented whenever the list of a table's streams and backups changes, so that a delayed older list is ignored.
     pub revision: u64,
     /// The consumers: streams and backups.
     pub list: Vec<Tap>,
@@ -47,16 +47,16 @@ pub struct Taps {
 pub struct ShardId {
     /// When the stream shard was opened.
     pub opened_ms: u64,
-    /// The partition that has its changes.
+    /// The partition that stores the stream shard's changes.
     pub partition: PartitionId,
-    /// The number of splits that the partition had undergone.
+    /// The number of splits that the shard's partition had undergone when the shard was opened.
     pub generation: u32,
 }
 
-/// A stream shard: one consumer's changes from one partition, between two splits.
+/// A stream shard: the changes that one partition keeps for one stream or backup, between two partition splits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shard {
-    /// The change consumer that owns the shard.
+    /// The stream or backup that owns the shard.
     pub tap: TapId,
     /// The shard's id.
     pub id: ShardId,
@@ -73,11 +73,11 @@ pub struct Shard {
 /// The metadata of a partition's change log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeLog {
-    /// The log's consumers.
+    /// The streams and backups that read this change log.
     pub taps: Taps,
-    /// The consumers' stream shards, oldest first.
+    /// The shards of the streams and backups that read this change log, oldest first.
     pub shards: Vec<Shard>,
-    /// The oldest row that is stored.
+    /// The sequence number of the oldest stored row of the change log.
     pub(crate) first: Sequence,
     /// The sequence number of the next change.
     pub next: Sequence,
@@ -92,7 +92,7 @@ impl ChangeLog {
         self.taps.revision > 0
     }
 
-    /// The first sequence number retained for a consumer.
+    /// The first sequence number that the change log retains for a stream or backup.
     #[must_use]
     pub fn kept(&self, tap: TapId) -> Option<Sequence> {
         self.shards
@@ -101,7 +101,7 @@ impl ChangeLog {
             .map(|shard| shard.kept)
     }
 
-    /// Whether rows are stored that no change consumer needs.
+    /// Whether the change log stores rows that no stream or backup needs any more.
     #[must_use]
     pub fn has_waste(&self) -> bool {
         self.first < self.needed()
@@ -115,7 +115,7 @@ impl ChangeLog {
             .unwrap_or(self.next)
     }
 
-    /// Sets the change consumers, and opens or closes their shards at the next sequence number.
+    /// Sets the streams and backups that read the change log, and opens or closes their shards at the next sequence number.
     pub(super) fn set_taps(&mut self, taps: Taps, own: SourceId) {
         self.shards
             .retain(|shard| taps.list.iter().any(|tap| tap.id == shard.tap));

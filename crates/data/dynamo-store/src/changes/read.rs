@@ -32,9 +32,10 @@ pub struct Extent {
     pub partition: PartitionId,
     /// The partition's hash range.
     pub range: HashRange,
-    /// The metadata of its change log.
+    /// The metadata of the partition's change log.
     pub log: ChangeLog,
-    /// No future change will have a timestamp below this. A prepared transaction keeps it behind the change log's clock.
+    /// No future change of the partition will have a timestamp below this. It lags the partition's clock while a transaction is
+    /// prepared.
     pub settled_ms: u64,
     /// The number of queued GSI updates that are not yet acknowledged.
     pub outbox: u64,

@@ -43,7 +43,7 @@ impl Work<'_> {
         }
     }
 
-    /// Whether a write changes only the item's timestamp, as a global table's write may.
+    /// Whether a write leaves the item's content unchanged. In a global table, such a write may still update the item's timestamp.
     fn changes_nothing(&self, write: &WriteEffect) -> Result<bool, StoreError> {
         Ok(match (&write.image, write.old_bytes) {
             (None, None) => true,

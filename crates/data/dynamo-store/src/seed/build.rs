@@ -69,12 +69,13 @@ impl Unsorted {
     }
 }
 
-/// The sorted rows (seeds) for bulk loading a table. The table's partitions must be read first, then each GSI's in index number
-/// order, all by ascending hash position.
+/// The sorted rows for bulk loading a table. Read them for the table's partitions first, then for each GSI's in order of index
+/// number. Within each, go by ascending hash range.
 pub struct Seeds {
     folder: PathBuf,
     items: Sorted,
-    /// GSI rows, each prefixed with its index's number. They become `of_indexes` once the base table has been read.
+    /// The GSI rows derived so far, each prefixed with its index's number. They are sorted into `of_indexes` once the base table
+    /// has been read.
     derived: Option<Sorter>,
     of_indexes: Sorted,
     bytes: BTreeMap<Option<u16>, u64>,
@@ -204,7 +205,7 @@ fn is_in(spec: &PartitionSpec, key: &[u8]) -> bool {
     position_of(key).is_some_and(|position| spec.range.contains(position))
 }
 
-/// The rows of one partition's local indexes and item collections. They sort after all its items.
+/// The LSI rows and item collection sizes of one partition that is being bulk loaded. They sort after all its items.
 struct LocalRows {
     rows: Sorter,
     /// The key of the current item collection's size row, and the collection's bytes so far.
@@ -238,7 +239,8 @@ impl LocalRows {
                 self.rows.add(row, view.row(record))?;
             }
         }
-        // Add the item collection's running total each time: of rows with one key, the sorter keeps the last.
+        // Add the item collection's running size after every item. The sorter keeps only the last row of a key, which is then the
+        // total.
         let sum = record::encode(&self.collection.1);
         Ok(self.rows.add(collection, sum)?)
     }

@@ -15,7 +15,7 @@ use crate::record;
 use crate::seed::Seeds;
 use crate::seed::sorter::Sorter;
 
-/// The index's rows for one page of items.
+/// The rows of a new GSI, derived from one page of the table's items.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct IndexRows {
     rows: Vec<(Bytes, Bytes)>,

@@ -40,7 +40,7 @@ impl SeedPart {
 
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 struct Totals {
-    /// The total number of rows, used to detect a missing batch.
+    /// The total number of rows in a partition's bulk load, used to detect a missing batch.
     rows: u64,
     items: u64,
     bytes: u64,

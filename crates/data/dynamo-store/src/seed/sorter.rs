@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use quorate_cipher::{ScratchFile, ScratchReader};
 
 const RUN_BYTES: usize = 32 << 20;
-/// The memory that a row takes beside its bytes.
+/// The memory overhead of one buffered row, in addition to its key and value.
 const ROW_OVERHEAD: usize = 80;
 const BUFFER_BYTES: usize = 64 << 10;
 
@@ -17,7 +17,8 @@ pub(super) type Row = (Vec<u8>, Vec<u8>);
 pub(super) struct Sorter {
     folder: PathBuf,
     file: ScratchFile,
-    /// Runs share one open file, so their number is not bound by the file descriptor limit.
+    /// The sorted runs of the external merge sort. They share one open file, so the file descriptor limit does not bound their
+    /// number.
     runs: Vec<ScratchReader>,
     rows: Vec<Row>,
     bytes: usize,
@@ -71,7 +72,7 @@ impl Sorter {
     }
 }
 
-/// The next row of one sorted run, for the merge. For equal keys, the earlier run's row comes first.
+/// The next row of one sorted run in an external merge sort. For equal keys, the earlier run's row comes first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct First {
     key: Vec<u8>,

@@ -147,8 +147,8 @@ impl Work<'_> {
         if write.image.is_none() && sharing.peers.is_empty() {
             return self.remove(self.row(Space::Stamps, key));
         }
-        // In strong mode every write gets a marker row, as deletes do. Readers in other regions find the writes that they may
-        // have missed by these rows.
+        // A delete leaves a tombstone row. With multi-region strong consistency every write leaves such a row, by which other
+        // regions find the writes that they may have missed.
         if write.image.is_none() || sharing.plan.is_strong {
             self.put_value(self.row(Space::Marks, key), &stamp.time);
         }
@@ -171,7 +171,8 @@ impl Work<'_> {
             let key = &write.key.0;
             let here: Option<(Stamp, Lineage)> = self.value(Space::Stamps, key)?;
             let is_new = lineage.number() > here.as_ref().map_or(0, |(_, here)| here.number());
-            // The tombstone horizon, below which writes are ignored, may have advanced since the leader evaluated this entry.
+            // Resolve the conflict again: the time below which replicated writes are ignored may have advanced since the leader
+            // built this Raft log entry.
             if !self.head.sharing.prefers(stamp, &lineage, here) {
                 continue;
             }
@@ -259,7 +260,7 @@ impl Work<'_> {
             return Ok(());
         }
         self.remove(self.row(Space::Marks, key));
-        // A Paxos ballot must never be reused, so in strong mode a deleted item's version metadata stays.
+        // A Paxos ballot must never be reused, so a strongly consistent global table keeps a deleted item's version metadata.
         if !self.head.sharing.plan.is_strong && self.get(&self.row(Space::Items, key))?.is_none() {
             self.remove(self.row(Space::Stamps, key));
         }

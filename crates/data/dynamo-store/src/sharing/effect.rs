@@ -15,34 +15,35 @@ use crate::partition::Partition;
 use crate::spec::ItemKey;
 use crate::write::{WriteAnswer, WriteOp};
 
-/// An effect of global table replication. Raft logs store these by variant index, so add new variants at the end.
+/// A Raft log entry of global table replication. Logs store these by variant index, so add new variants at the end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ShareEffect {
-    /// Sets the replication plan: its revision, and the plan.
+    /// Sets the global table's replication configuration (peer regions and consistency mode), with its revision.
     Plan(u64, Plan),
-    /// Advances the partition's hybrid clock, and its horizon for purging tombstones.
+    /// Advances the partition's hybrid logical clock, and the time below which tombstones may be purged.
     Settle {
-        /// The highest clock that another region has reported.
+        /// The highest hybrid logical clock that another region has reported.
         clock: Time,
         /// Every region has received every write with a timestamp below this.
         horizon: Time,
     },
-    /// A peer has confirmed the replication queue up to a sequence number.
+    /// A peer region has acknowledged the replication queue up to this sequence number.
     Sent(MemberId, Sequence),
-    /// A peer has confirmed a page of its backfill.
+    /// A peer region has acknowledged a page of its initial copy of the table.
     Copied {
-        /// The peer.
+        /// The peer region's replica.
         to: MemberId,
-        /// The revision of the plan under which the page was read.
+        /// The revision of the replication configuration under which the page was read.
         revision: u64,
         /// The keys that remain to be copied.
         rest: Option<Span>,
     },
-    /// Purges these tombstones if every region has received them, and the replication queue rows that every peer has.
+    /// Purges these tombstones if every region has received the deletes. Also purges the replication queue rows that every region
+    /// has.
     Sweep {
         /// The keys of the tombstones.
         marks: Vec<ItemKey>,
-        /// After this sweep, no tombstone older than this time remains.
+        /// After this purge, no tombstone older than this time remains.
         swept: Time,
     },
     /// Applies item versions replicated from a peer region; built by `merge`.
@@ -50,23 +51,25 @@ pub enum ShareEffect {
     /// Paxos promise for one of this region's ballots: lower ballots are rejected from here on. Refused unless the ballot is the
     /// highest so far.
     Promise(ItemKey, Ballot),
-    /// Accepts a peer's Paxos proposal. Refused unless its ballot is the highest, and nothing later than its base was accepted.
+    /// Accepts a peer region's Paxos proposal. Refused unless its ballot is the highest, and no version later than the one that it
+    /// modifies was accepted.
     Accept {
-        /// The ballot of the version on which the proposal is based.
+        /// The Paxos ballot of the item version that the proposal modifies.
         base: Ballot,
-        /// The proposed version.
+        /// The proposed version of the item.
         version: Version,
     },
-    /// Applies this region's proposal after a peer has accepted it; built by `choose`. Refused if a higher ballot was promised
-    /// meanwhile.
+    /// Applies this region's Paxos proposal after another region has accepted it; built by `choose`. Refused if a higher ballot was
+    /// promised meanwhile.
     Choose(Lineage, WriteEffect),
-    /// As `Merge`, but also queues each numbered write for forwarding, since the third region may be cut off from the writer
-    /// (format 4).
+    /// Applies item versions from a peer region, and also queues the new ones for forwarding: the third region may be cut off from
+    /// the writer. Needs storage format 4.
     Relay(MemberId, Vec<(Stamp, Lineage, WriteEffect)>),
 }
 
 impl ShareEffect {
-    /// Converts a `Merge` into a `Relay`, which also forwards its writes to the other regions.
+    /// Converts an entry that applies a peer region's writes (`Merge`) into one that also forwards them to the other regions
+    /// (`Relay`).
     #[must_use]
     pub fn relayed(self) -> ShareEffect {
         match self {

@@ -30,7 +30,7 @@ impl Sharing {
     }
 }
 
-/// A consistent snapshot of a partition's state and rows, between two batches.
+/// A consistent snapshot of a partition's state and rows, taken between two write batches.
 pub(super) struct PartitionSnapshot<'a> {
     inner: &'a Inner,
     pub(super) state: Arc<State>,
@@ -77,7 +77,8 @@ impl PartitionSnapshot<'_> {
         })
     }
 
-    /// Visits the first page of keys in `span` that have a row of one of the given kinds. The rest may lie in the next partition.
+    /// Calls `poll` on the first page of keys in `span` that have a row of one of the kinds in `spaces`. The rest of `span` may lie
+    /// in the next partition.
     fn page<T>(
         &self,
         spaces: &[Space],
@@ -129,7 +130,7 @@ impl PartitionSnapshot<'_> {
 impl Partition {
     pub(super) fn db_snapshot(&self) -> Result<PartitionSnapshot<'_>, StoreError> {
         let inner = &*self.inner;
-        // Check before locking too: a snapshot install holds the lock for a long time.
+        // Check that the partition serves reads before taking the lock too: a snapshot install holds the lock for a long time.
         inner.serving()?;
         let _one = inner.applying();
         Ok(PartitionSnapshot {
@@ -222,7 +223,8 @@ impl Partition {
             })
     }
 
-    /// Whether a version in strong mode arrived out of order: the item's preceding write is not yet applied locally.
+    /// Whether a version from another region arrived out of order: the item's preceding write is not yet applied here. Only for
+    /// strongly consistent global tables.
     ///
     /// # Errors
     /// When the store failed.
@@ -241,7 +243,7 @@ impl Partition {
         Ok(is_own && number - 1 > here.number())
     }
 
-    /// Reads an item's Paxos state in strong mode.
+    /// Reads an item's Paxos state in a strongly consistent global table.
     ///
     /// # Errors
     /// When the key belongs to another partition, or the store failed.

@@ -15,7 +15,7 @@ pub struct Span {
 /// One page of results from the start of a key range.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyPage<T> {
-    /// In the order of the keys.
+    /// The page's results, in key order.
     pub found: Vec<T>,
     /// The unread remainder of the range.
     pub rest: Option<Span>,
@@ -41,7 +41,7 @@ impl From<ItemKey> for Span {
 }
 
 impl Span {
-    /// The hash position at which it begins.
+    /// The hash position at which the key range begins.
     #[must_use]
     pub fn position(&self) -> u64 {
         self.from.position()

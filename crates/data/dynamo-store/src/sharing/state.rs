@@ -9,37 +9,37 @@ use super::version::{Lineage, MemberId, Stamp, Time};
 use crate::changes::Sequence;
 use crate::spec::HashRange;
 
-/// How this region handles local writes.
+/// How a region's replica of a global table handles local writes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stance {
-    /// Writes are not replicated.
+    /// Writes are not replicated to other regions.
     #[default]
     Apart,
-    /// Writes are replicated to the peers.
+    /// Writes are replicated to the other regions.
     Open,
     /// Writes are refused: the replica is about to be deleted.
     Closed,
 }
 
-/// The replication plan that all partitions of a table follow. The default is that of a table in one region.
+/// The cross-region replication configuration that all partitions of a table follow. The default is that of a table in one region.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
     /// This region's replica.
     pub own: MemberId,
     /// The other regions' replicas.
     pub peers: BTreeSet<MemberId>,
-    /// The number of replicas that have left.
+    /// The number of regional replicas that have left the global table.
     pub departed: usize,
     /// Whether the table has multi-region strong consistency: a write needs a second region's vote.
     pub is_strong: bool,
-    /// How local writes are handled.
+    /// Whether local writes are replicated, kept local or refused.
     pub stance: Stance,
 }
 
 /// The data that a partition still has to send to another region.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Peer {
-    /// The first queue entry that the peer lacks.
+    /// The first entry of the replication queue that the peer region lacks.
     pub sent: Sequence,
     /// The key range whose items and tombstones remain to be backfilled.
     pub copy: Option<Span>,
@@ -48,13 +48,13 @@ pub struct Peer {
 /// A partition's global table replication state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sharing {
-    /// The plan's revision, so that a delayed older plan is ignored.
+    /// The revision of the replication configuration, so that a delayed older one is ignored.
     pub revision: u64,
-    /// The replication plan.
+    /// The global table's replication configuration: its regions and consistency mode.
     pub plan: Plan,
     /// Each peer's replication progress.
     pub peers: BTreeMap<MemberId, Peer>,
-    /// The hybrid clock: every later write gets a timestamp above this.
+    /// The partition's hybrid logical clock: every later write gets a timestamp above this.
     pub clock: Time,
     /// Every region has every write with a timestamp below this.
     pub horizon: Time,
@@ -74,13 +74,13 @@ impl Sharing {
         self.revision > 0
     }
 
-    /// Whether the partition has yet to apply this replication plan.
+    /// Whether the partition has yet to apply this revision of the global table's replication configuration.
     #[must_use]
     pub fn lacks(&self, revision: u64, plan: &Plan) -> bool {
         revision > self.revision && *plan != self.plan
     }
 
-    /// Whether there may be delivered queue entries or obsolete tombstones to purge.
+    /// Whether there may be rows to purge: replication queue entries that all regions have, or obsolete tombstones.
     #[must_use]
     pub fn has_waste(&self) -> bool {
         self.first < self.needed() || self.swept < self.horizon
@@ -96,7 +96,8 @@ impl Sharing {
             .unwrap_or(self.next)
     }
 
-    /// Whether this region alone may decide a write.
+    /// Whether this region may commit a write on its own. False with multi-region strong consistency, and for a replica that is
+    /// about to be deleted.
     pub(crate) fn takes_writes(&self) -> bool {
         !self.plan.is_strong && self.plan.stance != Stance::Closed
     }
@@ -114,9 +115,11 @@ impl Sharing {
             && here.is_none_or(|here| rank(stamp, lineage) > rank(here.0, &here.1))
     }
 
-    /// Applies a replication plan. `all` is the key range of a backfill; none when the partition is empty.
+    /// Applies a global table's new replication configuration. `all` is the key range to copy to a new peer region; none when the
+    /// partition is empty.
     pub(super) fn follow(&mut self, revision: u64, plan: Plan, all: Option<&Span>) {
-        // A departed replica's writes may have reached only some peers, so all peers are backfilled again.
+        // The writes of a region that left the global table may have reached only some of the others. So all items are copied to
+        // every peer region again.
         let copies_again = plan.departed != self.plan.departed;
         self.peers.retain(|member, _| plan.peers.contains(member));
         for member in &plan.peers {
@@ -135,8 +138,8 @@ impl Sharing {
         (self.revision, self.plan) = (revision, plan);
     }
 
-    /// Splits the replication state with its partition, and returns the upper half's. The lower half keeps the queue: versions
-    /// may arrive in any order.
+    /// Splits the cross-region replication state when its partition splits, and returns the upper half's. The lower half keeps the
+    /// whole queue, since other regions accept item versions in any order.
     pub(crate) fn split(&mut self, lower: HashRange, upper: HashRange) -> Sharing {
         let mut born = Sharing {
             first: self.next,

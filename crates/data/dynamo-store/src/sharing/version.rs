@@ -16,7 +16,7 @@ pub struct MemberId(pub u64);
 pub struct Time(pub u64);
 
 impl Time {
-    /// The reading after this one.
+    /// The smallest hybrid clock value after this one.
     #[must_use]
     pub fn next(self) -> Time {
         Time(self.0.saturating_add(1))
@@ -32,49 +32,51 @@ pub struct Stamp {
     pub member: MemberId,
 }
 
-/// A Paxos ballot: one attempt to write an item in strong mode.
+/// A Paxos ballot: one attempt to write an item of a strongly consistent global table.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Ballot {
-    /// The round number, higher than any that the proposer had seen.
+    /// The Paxos round number, higher than any that the proposer had seen.
     pub round: u64,
-    /// The proposer.
+    /// The regional replica that proposes this Paxos ballot.
     pub member: MemberId,
 }
 
-/// A version's Paxos history: its ballot, and the writes that it includes. Empty in an eventually consistent global table.
+/// The Paxos metadata of one version of an item: the ballot that proposed it, and the writes that it includes. Empty in an
+/// eventually consistent global table.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lineage {
     /// The Paxos ballot that proposed the version.
     pub ballot: Ballot,
-    /// The ballot of each region's last write that this version includes. A proposer sees from it whether another region has
-    /// completed its write.
+    /// For each region, the Paxos ballot of its last write that this item version includes. From this, a proposer learns whether
+    /// another region has completed its proposal for it.
     pub writers: BTreeMap<MemberId, Ballot>,
 }
 
-/// A reserved member id, whose entry in `writers` holds the item's write counter. Nodes of format 3 pass that entry on unchanged.
+/// An id that no region has. Under it, the per-region map `writers` stores how often the item was written. Nodes of storage format
+/// 3 pass that entry on unchanged.
 const COUNTER: MemberId = MemberId(0);
 
 impl Lineage {
-    /// The number of counted writes that this version includes. Writes by nodes of format 3 keep their base version's number.
+    /// This version's sequence number among the writes of its item. Nodes of storage format 3 do not increment it.
     #[must_use]
     pub fn number(&self) -> u64 {
         self.writers.get(&COUNTER).map_or(0, |count| count.round)
     }
 
-    /// Counts one more write in this item version's Paxos history.
+    /// Increments the per-item write counter, by which all regions of a global table apply an item's writes in the same order.
     pub fn count_write(&mut self) {
         self.writers.entry(COUNTER).or_default().round += 1;
     }
 }
 
-/// One version of an item.
+/// One version of an item, as the regions of a global table exchange it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Version {
     /// The item's key.
     pub key: ItemKey,
-    /// Orders versions in eventual mode.
+    /// The timestamp and region that order an item's versions in an eventually consistent global table.
     pub stamp: Stamp,
-    /// Orders versions in strong mode.
+    /// The Paxos ballots that order an item's versions in a strongly consistent global table.
     pub lineage: Lineage,
     /// The item; none when it is deleted.
     pub image: Option<Image>,
@@ -89,26 +91,26 @@ impl Version {
 /// A write in the queue for replication to other regions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Queued {
-    /// When it was made, by this region's own clock.
+    /// When the write was made, by this region's own clock.
     pub at_ms: u64,
     /// The version that the write produced.
     pub version: Version,
 }
 
-/// The acceptor's stored state for a ballot, kept until it or a later one is known to be chosen.
+/// A Paxos acceptor's stored state for one item. It is kept until its ballot or a later one is known to be chosen.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Vote {
     pub(super) promised: Ballot,
     pub(super) accepted: Option<Version>,
 }
 
-/// A snapshot of one item's Paxos state in strong mode.
+/// A snapshot of one item's Paxos state in a strongly consistent global table.
 #[derive(Debug, Clone)]
 pub struct Register {
     /// The highest Paxos ballot promised. No lower one is accepted.
     pub promised: Ballot,
-    /// The version of the highest ballot that was accepted or is known to be chosen.
+    /// The item version with the highest Paxos ballot that was accepted, or is known to be chosen.
     pub accepted: Version,
-    /// The Paxos history of the committed version, which readers see.
+    /// The Paxos ballots of the item's committed version, which is the one that readers see.
     pub chosen: Lineage,
 }

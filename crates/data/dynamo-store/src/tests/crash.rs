@@ -1,4 +1,4 @@
-//! After a crash at any step, the disk matches one applied log position, and replaying the rest gives the same rows.
+//! After a crash at any point, the disk matches some applied Raft log position. Replaying the rest of the log gives the same rows.
 
 use std::path::Path;
 

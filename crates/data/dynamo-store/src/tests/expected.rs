@@ -8,7 +8,7 @@ fn add() -> WriteOp {
     update("p", 1, "ADD n :n", r#"{":n":{"N":"1"}}"#)
 }
 
-/// Evaluates a write and registers it as in flight, as a leader does. The effect is not applied.
+/// Evaluates a write and registers it as in flight, as a leader does. Returns its Raft log entry without applying it.
 fn follow(
     partition: &Partition,
     epoch: u64,

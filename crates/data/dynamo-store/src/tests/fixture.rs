@@ -150,7 +150,7 @@ pub(crate) fn apply(partition: &Partition, effect: &[u8]) -> Outcome {
     Outcome::decode(&outcomes[0]).unwrap()
 }
 
-/// Evaluates and applies; gives the answer.
+/// Evaluates and applies a write, and returns its result.
 pub(crate) fn write(partition: &Partition, op: &WriteOp) -> WriteAnswer {
     let evaluated = evaluate(partition, op).unwrap();
     if let Some(effect) = evaluated.effect {

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Sends all that is in the outbox, in batches of two, and trims it.
+/// Sends all queued GSI updates from `base` to `index`, in batches of two, and trims the queue.
 pub(crate) fn drain(base: &Partition, index: &Partition) {
     loop {
         let entries = base.outbox(0, 2).unwrap();
@@ -58,7 +58,7 @@ fn reads_of_the_outbox_begin_behind_its_trims_and_miss_no_later_entry() {
     write(&base, &indexed(1, "g", 1));
     assert_eq!(trim(u64::MAX), Outcome::Applied);
     write(&base, &indexed(2, "g", 1));
-    // A read below the trim point would fail on this row.
+    // Plant an invalid row in the trimmed part of the GSI update queue. A read of that part would fail on it.
     let below = layout::outbox_row(base.id(), 1);
     base.inner.shared.rows.insert(below, "rubbish").unwrap();
     assert_eq!(trim(1), Outcome::Ignored);

@@ -61,7 +61,8 @@ fn only_the_range_is_in_it() {
     apply(&left, &split.encode());
     let right = home.store.partition(PartitionId(2)).unwrap().unwrap();
     apply(&right, &Effect::TrimOutbox { upto: 1 }.encode());
-    // A replica that missed the split installs only the left half's snapshot, which frees the range for the right half.
+    // A replica that missed a partition split installs only the left half's snapshot, which frees the hash range for the right
+    // half.
     let other = Home::open();
     let lagging = other.base(1);
     for (from, to) in [(&left, Some(lagging)), (&right, None)] {

@@ -65,7 +65,7 @@ const OTHER: &str = "Other";
 /// The HTTP status classes that label the request counters.
 const STATUSES: [&str; 3] = ["2xx", "4xx", "5xx"];
 
-/// Upper bounds of the histogram's buckets, in microseconds.
+/// The upper bounds of the latency histogram's buckets, in microseconds.
 pub const BOUNDS_US: [u64; 12] = [
     250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 1_000_000, 5_000_000,
 ];
@@ -91,7 +91,7 @@ pub struct Counts {
     pub operation: &'static str,
     /// Answers by class of status, as in `2xx`.
     pub statuses: Vec<(&'static str, u64)>,
-    /// Answers that took at most so many microseconds, for each of `BOUNDS_US`.
+    /// The cumulative latency histogram: each bucket's upper bound in microseconds, and the number of responses within it.
     pub within: Vec<(u64, u64)>,
     /// The total number of responses.
     pub count: u64,
@@ -127,7 +127,7 @@ impl Counters {
         counts.sum_us.fetch_add(took_us, Ordering::Relaxed);
     }
 
-    /// The operations that were called.
+    /// The counters of each API operation that has been called.
     #[must_use]
     pub fn counts(&self) -> Vec<Counts> {
         let all = OPERATIONS.iter().zip(&self.operations);

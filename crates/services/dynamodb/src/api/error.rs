@@ -179,7 +179,8 @@ impl From<ValidationError> for ApiError {
 impl From<CatalogError> for ApiError {
     fn from(e: CatalogError) -> ApiError {
         match e {
-            // Callers take `ResourceInUseException` to mean that their table exists. SDKs retry this error instead.
+            // Concurrent table creations conflicted on the id counter. `ResourceInUseException` would tell callers that their table
+            // exists, so return an error that SDKs retry.
             CatalogError::Conflict { key } if key.starts_with(IdCounter::TABLE) => {
                 ApiError::dynamodb(
                     "LimitExceededException",

@@ -13,7 +13,7 @@ use crate::routing::{Destination, PartitionCalls};
 
 /// How long cached statistics are served before the partitions are queried again.
 const FRESH_FOR: Duration = Duration::from_secs(1);
-/// The timeout for one table's partitions. One that has not replied keeps its last statistics.
+/// The timeout for collecting a table's statistics from its partitions. A partition that has not replied keeps its last statistics.
 const ASK_TIMEOUT: Duration = Duration::from_millis(250);
 /// Maximum tables with cached statistics. Beyond it, stale entries are evicted.
 const TABLES_MAX: usize = 1_000;
@@ -74,7 +74,7 @@ impl PartitionFigures {
         }
     }
 
-    /// Whether a refresh is due. If so, claims it, so that other callers skip it for a while.
+    /// Whether the table's cached statistics need a refresh. If so, the caller must do it, and other callers skip it for a while.
     fn is_due(&self, table: TableNumber) -> bool {
         let now = Instant::now();
         let mut tables = self.tables.lock().expect("no holder panics");

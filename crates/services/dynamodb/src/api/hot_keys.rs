@@ -11,7 +11,8 @@ use quorate_dynamo_lang::AttributeValue;
 
 use crate::model::{IndexNumber, KeyRole, Ranking, TableNumber, TableRecord};
 
-/// The most keys tracked per rule. A key with more than 2 / `KEYS_MAX` of the total is never lost.
+/// The most keys tracked for one Contributor Insights rule. A key with more than 2 / `KEYS_MAX` of the total count is never
+/// evicted.
 const KEYS_MAX: usize = 512;
 
 /// The key of a request, where Contributor Insights is enabled.
@@ -57,7 +58,8 @@ impl Contributor {
     }
 }
 
-/// One rule's counts, in thousandths: the frequent-items sketch of Misra and Gries, with the median as its decrement.
+/// The per-key counts of one Contributor Insights rule, in thousandths. It is a Misra-Gries frequent-items sketch that decrements
+/// by the median.
 #[derive(Debug, Default)]
 pub struct KeyCounts {
     /// The total count of all keys, including evicted ones.
@@ -67,9 +69,9 @@ pub struct KeyCounts {
 
 #[derive(Debug, Default)]
 struct Count {
-    /// The key's count since it was last evicted.
+    /// The key's exact count since it last entered the frequent-items sketch.
     exact: u64,
-    /// The key's count, less all decrements.
+    /// The key's count minus the Misra-Gries decrements. It decides when the key is evicted from the sketch.
     credit: u64,
 }
 
@@ -122,7 +124,7 @@ impl HotKeys {
         }
     }
 
-    /// Takes the counts, by the names of their rules.
+    /// Takes and resets the per-key counts, by the names of their Contributor Insights rules.
     ///
     /// # Errors
     /// A table's record cannot be read.

@@ -18,7 +18,7 @@ pub(super) fn record_levels(
     let account = Subject::new(NAMESPACE);
     let partitions = view.table::<PartitionRecord>()?;
     let mut provisioned = Vec::new();
-    // Skip deleted tables and witnesses, whose internal names are not valid table names.
+    // Skip deleted tables and the witnesses of global tables. Their internal names are not valid table names.
     for table in view
         .table::<TableRecord>()?
         .iter()

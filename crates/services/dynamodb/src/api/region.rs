@@ -14,17 +14,17 @@ use crate::throttle::Limits;
 pub struct DynamoDbRegion {
     /// The region's name.
     pub name: RegionName,
-    /// Its catalog.
+    /// The region's catalog.
     pub catalog: Catalog,
-    /// The client for its partitions.
+    /// The RPC client for the region's partitions.
     pub calls: Arc<PartitionCalls>,
-    /// Its links to other regions.
+    /// The connections to other regions.
     pub links: Arc<Links>,
-    /// The source of its tables' item counts and sizes.
+    /// The source of the item counts and sizes of the region's tables.
     pub figures: Arc<dyn TableFigures>,
-    /// The throttling state of its tables.
+    /// The throttling state of the region's tables.
     pub limits: Limits,
-    /// Its metrics.
+    /// The region's CloudWatch metrics.
     pub usage: Arc<Usage>,
     /// Whether auto scaling manages the write capacity of a table, or of its index with this name.
     pub scales_writes: fn(&View, &str, Option<&str>) -> bool,
@@ -34,6 +34,7 @@ pub struct DynamoDbRegion {
     pub tables_per_key: bool,
     /// In test mode no throughput is enforced, and table changes complete before the response.
     pub is_for_tests: bool,
-    /// Held while a new table takes its number. All tables share one counter, so requests that came together would conflict.
+    /// Held while a new table's number is allocated. All tables share one counter, so concurrent `CreateTable` requests would
+    /// conflict.
     pub numbering: tokio::sync::Mutex<()>,
 }

@@ -30,7 +30,7 @@ pub(super) enum Of {
     /// A global index, or the table itself.
     Index(TableNumber, IndexNumber),
     Operation(TableNumber, &'static str),
-    /// A stream, identified by its table and its id as a change consumer (tap).
+    /// A stream, identified by its table and its id within that table.
     Stream(TableNumber, u64),
 }
 
@@ -124,7 +124,7 @@ impl Usage {
 
 fn record(recorder: &Recorder, at_s: u64, tables: &[Stored<TableRecord>], counted: &Counted) {
     let mut subjects = BTreeMap::new();
-    // Skip deleted tables and witnesses, whose internal names are not valid table names.
+    // Skip deleted tables and the witnesses of global tables. Their internal names are not valid table names.
     for Stored { id, record, .. } in tables.iter().filter(|table| !table.id.contains(':')) {
         let table = Subject::new(NAMESPACE).with("TableName", id);
         let indexes = record.global_indexes.iter().map(|index| {

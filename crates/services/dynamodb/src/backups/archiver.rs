@@ -28,8 +28,8 @@ const FILE_BYTES_MAX: u64 = 256 << 20;
 
 /// Runs a backup's next archiving or cleanup step, and stores any error in its record.
 pub(super) async fn step(site: &Site, id: &str) -> Result<(), JobError> {
-    // Confirm that this region owns the archive before reading the backup's record. A region restored from a copy closes this
-    // backup first, or it would append to the original region's change log.
+    // Confirm that this region owns the backup archive before reading the backup's record. A region that was restored from
+    // another's archive first closes this backup. Otherwise it would append to the original region's change log.
     let confirmed = async { Ok::<_, JobError>(site.archive()?.owned().await?) }.await;
     let Some(stored) = site.catalog.read::<Backup>(id).await? else {
         return Ok(());
@@ -90,7 +90,7 @@ impl Archiver<'_> {
         Ok(())
     }
 
-    /// Converts a continuous backup into a deleted table's backup when that is due, and fixes the backup's point in time.
+    /// Fixes the backup's point in time. If the table is being deleted, first converts its continuous backup into a final backup.
     async fn settle_point(&mut self) -> Result<(), JobError> {
         let catalog = &self.site.catalog;
         let table = catalog
@@ -235,8 +235,8 @@ impl Archiver<'_> {
                 let name = backup.log_file(chain.log.end)?;
                 chain.log.end += 1;
                 match file.store(site, &name).await {
-                    // An earlier attempt stored the file but died before updating the catalog. It began at the same positions, so
-                    // its file is equally valid.
+                    // An earlier attempt stored this change log file, but died before updating the catalog. It began at the same
+                    // log positions, so its file is equally valid.
                     Err(JobError::Archive(ArchiveError::AlreadyThere { .. })) => {
                         chain.end = FileReader::fetch(site, None, &name).await?.end;
                         continue;
@@ -345,7 +345,8 @@ impl Archiver<'_> {
         Ok(())
     }
 
-    /// Removes log files by number: 35 days have more files than the archive lists at once.
+    /// Removes a backup's archived change log files by number, without listing them. 35 days have more files than one listing
+    /// returns.
     async fn remove_log(&self, files: Range<u64>) -> Result<(), JobError> {
         for number in files {
             self.site

@@ -24,7 +24,7 @@ type Partitions = Vec<Stored<PartitionRecord>>;
 pub(super) struct Fill<'a> {
     site: &'a Site,
     name: &'a str,
-    /// The table's UUID. Its number changes when it is bulk-loaded.
+    /// The table's UUID. It identifies the table here, because a bulk load gives the table a new internal number.
     table_id: &'a str,
     spec: PartitionSpec,
     items: Unsorted,

@@ -19,7 +19,7 @@ use crate::routing::{Destination, RouteError};
 
 const BATCH_ITEMS_MAX: usize = 1_000;
 const BATCH_BYTES_MAX: usize = 2 << 20;
-/// How long a batch is tried before the job begins anew.
+/// How long a batch of writes is retried before the restore or import starts over.
 const BATCH_WAIT: Duration = Duration::from_secs(120);
 const PAUSE: Duration = Duration::from_millis(50);
 

@@ -21,8 +21,8 @@ pub(super) async fn step(site: &Site, name: &str, index: IndexNumber) -> Result<
         Ok(true) => return Ok(()),
         Ok(false) => {}
         Err(error @ (JobError::Catalog(_) | JobError::Route(_))) => return Err(error),
-        // Fall back to a backfill through the Raft logs, which needs no disk space for sorting. Outboxes would grow while this
-        // job retried.
+        // Fall back to backfilling the GSI through the Raft logs, which needs no disk space for sorting. Retrying the bulk load
+        // would let the queues of GSI updates grow.
         Err(error) => tracing::warn!(table = name, %error, "an index is filled without seeds"),
     }
     let use_logs = |now: &mut TableRecord| {
@@ -38,7 +38,8 @@ async fn seed(
     table: &Stored<TableRecord>,
     index: IndexNumber,
 ) -> Result<bool, JobError> {
-    // Any node may come to lead a partition of the table, and one of an older release would not keep its outbox.
+    // All nodes must support bulk loads. Any may come to lead a partition of the table, and an older release would not retain the
+    // queued updates for the new GSI.
     let nodes = site.catalog.view().list::<NodeRecord>()?.into_iter();
     let nodes: Vec<NodeId> = nodes.filter_map(|node| node.id.parse().ok()).collect();
     let base = partitions_of(site, &table.record, IndexNumber::TABLE).await?;

@@ -135,8 +135,8 @@ impl<'a> BackupReader<'a> {
         self.hand_over(each).await
     }
 
-    /// Reads the change log, starting at the base backup chosen for `from`, until past both that backup's end and the target
-    /// time. Returns the base backup.
+    /// Reads a backup's change log from the start of the full copy (base backup) that suits `from`. Stops once past both that
+    /// copy's end and the restore time. Returns the base backup.
     async fn read_log(
         &self,
         from: UnixMillis,

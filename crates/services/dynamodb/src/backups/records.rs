@@ -21,8 +21,8 @@ pub(crate) async fn fix_point(
     Ok(catalog.update(&backup.id(), set).await?.record)
 }
 
-/// A timestamp in a continuous backup that covers all of its table's acknowledged writes. A reader waits until the archive
-/// reaches it.
+/// A timestamp in a continuous backup that covers all of its table's acknowledged writes. A restore or export to it waits until the
+/// archived change log reaches it.
 pub(crate) async fn present(
     calls: &PartitionCalls,
     table: &TableRecord,
@@ -55,8 +55,8 @@ pub(crate) async fn close(
     catalog.commit(txn).await.map(drop)
 }
 
-/// Whether a restore or an export is reading a backup. Starting either rewrites the backup's record. So the result stays valid
-/// while the record, as read before this call, is unchanged.
+/// Whether a restore or an export is reading a backup. Starting either one rewrites the backup's record. So the result holds as
+/// long as that record keeps the revision that it had before this call.
 pub(crate) fn is_read(view: &View, id: &str) -> Result<bool, CatalogError> {
     let restores = |table: &Stored<TableRecord>| matches!(&table.record.filling, Some(Filling::Restore { from, .. }) if from.backup == id);
     let exports = |Stored { record, .. }: &Stored<Transfer>| {

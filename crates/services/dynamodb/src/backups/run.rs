@@ -1,6 +1,7 @@
-//! Starts the jobs that are due, while this node's voter leads the catalog.
+//! Starts the backup, restore, export and import jobs that are due, while this node is the catalog's Raft leader.
 //!
-//! A job that fills a table or an index outlasts the leadership: its load can cause an election, and it would then begin anew for ever.
+//! A job that fills a table or an index continues after the node loses the leadership. Its load can cause an election, and it would
+//! otherwise restart for ever.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -25,18 +26,19 @@ use crate::model::{
 };
 
 const POLL_EVERY: Duration = Duration::from_millis(500);
-/// The interval between a job's steps, which bounds how long a change waits to be archived.
+/// The interval between runs of a backup job, which bounds how long a change waits to be archived.
 const STEP_EVERY: Duration = Duration::from_secs(5);
 /// Maximum concurrent backup jobs of each kind. Restores wait for backups, so a shared limit could block them.
 const RUNNING_MAX: usize = 4;
-/// The timeout for asking another node about a job. It outlasts a stall that may have cost that node its leadership.
+/// The timeout for asking a former catalog leader whether it still runs a job. It outlasts a stall that may have cost that node its
+/// leadership.
 const ANSWER_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Job {
-    /// Archives the change log of a continuous backup that already has a base backup.
+    /// The job that archives the change log of a continuous backup, once that has a full copy of the items.
     Log(String),
-    /// Any other step of a backup that captures its table's changes.
+    /// The job for all other work on a backup that still captures its table's changes, such as a full copy of the items.
     Backup(String),
     Removal(String),
     Restore(String),
@@ -171,7 +173,7 @@ impl Records {
     }
 }
 
-/// Backs tables up, restores, exports and imports them, whenever this node's voter leads the catalog; until the future is dropped.
+/// Runs the backup, restore, export and import jobs whenever this node is the catalog's Raft leader, until the future is dropped.
 pub fn run_backups(voter: Arc<Replica>, site: Site) -> Boxed<'static, ()> {
     Box::pin(async move {
         match tokio::fs::remove_dir_all(&site.scratch).await {

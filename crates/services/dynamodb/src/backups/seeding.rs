@@ -35,13 +35,14 @@ const SUCCESSORS_MAX: u64 = 256;
 /// flush and a file.
 const SEEDED_BYTES_MIN: u64 = 8 << 20;
 
-/// The target of a bulk load.
+/// The kind of object that a bulk load fills: a new table or a new GSI.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Goal {
-    /// A table that is being created, with its indexes. It takes the table number that was allocated for this load attempt.
+    /// A table that is being created, with its indexes. Each bulk load attempt allocates a new internal table number, which the
+    /// table then takes.
     Table,
-    /// An index that is added to a table. Only its rows are stored under the table number that was allocated for this load
-    /// attempt.
+    /// A GSI that is added to a table. Its rows are stored under a new internal table number, which each bulk load attempt
+    /// allocates. The base table keeps its number.
     Index(IndexNumber),
 }
 
@@ -195,8 +196,8 @@ async fn name_successors(
     Ok(())
 }
 
-/// The record of a bulk-loaded partition. It begins as the right half of a split does: a replica without the state gets a
-/// snapshot, and never the log alone.
+/// The catalog record of a bulk-loaded partition. As after a split, its initial data is not in its Raft log. So a replica that
+/// lacks the data must get a snapshot.
 fn successor(old: &Stored<PartitionRecord>, range: HashRange) -> PartitionRecord {
     PartitionRecord {
         range,

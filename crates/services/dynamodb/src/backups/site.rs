@@ -58,7 +58,7 @@ impl Backup {
             .bases
             .iter()
             .flat_map(|base| (0..base.files).map(|number| self.base_file(base.attempt, number)));
-        // No object was stored under a name that is not valid.
+        // Skip invalid object names: nothing can have been stored under them.
         let names = bases
             .chain(log.map(|number| self.log_file(number)))
             .flatten();

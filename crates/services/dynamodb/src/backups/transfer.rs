@@ -35,7 +35,8 @@ pub(super) async fn step(site: &Site, id: &str) -> Result<(), JobError> {
         Way::Import(way) => import::import(site, id, transfer, way).await,
     };
     let tally = done.or_else(failed)?;
-    // If only some items were invalid, the table stays with the valid ones. After any other failure it is deleted.
+    // If an import failed only because some items were invalid, the table stays with the valid ones. After any other failure it is
+    // deleted.
     let leaves_table = tally.failure.is_none() || tally.skipped > 0;
     let ended = Transfer {
         ended: Some((UnixMillis::now(), tally)),
@@ -65,7 +66,7 @@ pub(super) async fn step(site: &Site, id: &str) -> Result<(), JobError> {
     Ok(written.await?)
 }
 
-/// The result of a transfer that failed with this error, unless it is to be retried.
+/// The final result of an export or import that failed with this error. Returns the error itself if the job is to be retried.
 fn failed(error: JobError) -> Result<Tally, JobError> {
     let code = match &error {
         _ if error.passes() => return Err(error),

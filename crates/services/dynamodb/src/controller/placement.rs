@@ -73,7 +73,7 @@ impl Placement {
         placement
     }
 
-    /// Adds the ids of the nodes' data folders, in which replicas are created.
+    /// Adds the id of each node's data folder. A partition's record stores these ids, to detect a node that has lost its data.
     #[must_use]
     pub fn with_homes(mut self, homes: BTreeMap<NodeId, HomeId>) -> Placement {
         self.homes = homes;
@@ -112,7 +112,7 @@ impl Placement {
                 *best = (*load, node.clone());
             }
         }
-        // Where there are more zones than replicas, the emptiest are taken.
+        // Where there are more zones than replicas, prefer the least loaded.
         let mut best: Vec<(Load, NodeId)> = zones.into_values().collect();
         best.sort();
         best.truncate(REPLICAS_MAX);

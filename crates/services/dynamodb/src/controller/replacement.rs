@@ -18,11 +18,11 @@ pub(crate) const MOVES_MAX: usize = 16;
 /// A node's liveness.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Presence {
-    /// The node renews its session.
+    /// The node is up: it renews its lease with the catalog's leader.
     Here,
-    /// The node does not renew its session, and may come back.
+    /// The node has stopped renewing its lease with the catalog's leader, and may come back.
     Away,
-    /// The node has been down for so long that its replicas go elsewhere.
+    /// The node has been down for so long that its replicas are rebuilt on other nodes.
     Gone,
 }
 
@@ -31,7 +31,7 @@ pub enum Presence {
 pub struct NodeSeen {
     /// The node's liveness.
     pub presence: Presence,
-    /// The id of its data folder; none until it has reported one.
+    /// The id of the node's data folder, which changes when its data is lost; none until the node has reported one.
     pub home: Option<HomeId>,
 }
 
@@ -82,7 +82,7 @@ impl ReplacementFacts<'_> {
         seen.home.filter(|_| seen.presence == Presence::Here)
     }
 
-    /// Whether the replica can run where it is.
+    /// Whether the replica on this node is usable: the node is up and still has its data.
     fn is_sound(&self, node: &NodeId) -> bool {
         let known = self.record.homes.get(node);
         let home = self.home(node);
@@ -124,7 +124,8 @@ impl ReplacementFacts<'_> {
             return other.map(Some);
         }
         let home = self.home(&moving.joins)?;
-        // The target may have been a voter before it lost its data, so it must be removed from the group before it rejoins.
+        // The node that is receiving the replica has lost its data. It may already have become a Raft voter, so it must be removed
+        // from the group before it joins again.
         (home != moving.home).then(|| {
             Some(Move {
                 home,
@@ -134,7 +135,7 @@ impl ReplacementFacts<'_> {
         })
     }
 
-    /// Chooses a node to take over the replica on `leaves`.
+    /// Chooses a replacement for the node `leaves`, to hold its replica of the partition.
     fn substitute(
         &self,
         leaves: &NodeId,

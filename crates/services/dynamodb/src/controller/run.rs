@@ -15,7 +15,8 @@ use crate::model::{
     HomeId, IdCounter, NodeHome, PartitionRecord, TableRecord, TtlStatus, is_deleted,
 };
 
-/// The longest polling interval: sessions expire without a notification, and some steps wait for a deadline.
+/// The table controller's longest polling interval. Node leases expire without a notification, and some table changes wait for a
+/// deadline.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// The most deleted tables that are kept for their streams. Each keeps its replicas running, and test suites delete thousands.
@@ -24,7 +25,7 @@ const DELETED_MAX: usize = 200;
 /// The table controller's configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ControllerConfig {
-    /// How long a node may stay away before its replicas go elsewhere.
+    /// How long a node may be down before its replicas are rebuilt on other nodes.
     pub replace_after: Duration,
     /// How long a stream that was switched off can still be read.
     pub stream_retention_ms: u64,
@@ -36,13 +37,13 @@ pub struct TableController {
     tables: Mirror<TableRecord>,
     partitions: Mirror<PartitionRecord>,
     homes: Mirror<NodeHome>,
-    /// The nodes' states at the last poll, if it found no work. Polls are then skipped until something changes. None after a
-    /// decision.
+    /// The nodes' liveness at the controller's last poll, if that found no work. Polls are then skipped until something changes.
+    /// None after a poll that made a change.
     settled: Option<Nodes>,
 }
 
 impl TableController {
-    /// A controller that goes by `config`.
+    /// Creates a table controller with this configuration.
     #[must_use]
     pub fn new(config: ControllerConfig) -> TableController {
         TableController {
@@ -65,7 +66,8 @@ impl TableController {
         Placement::new(&placeable(nodes), all).with_homes(homes(nodes))
     }
 
-    /// The nodes' states. A node that is leaving the region already counts as gone, so its replicas move while it still serves.
+    /// Each node's liveness. A node that is being decommissioned already counts as permanently down, so its replicas move while it
+    /// still serves.
     fn nodes(&self, roster: &Roster) -> Nodes {
         let presence = |node: &NodeId, alive: bool| match alive {
             _ if roster.leaves(node) => Presence::Gone,
@@ -234,8 +236,8 @@ impl Controller for TableController {
     }
 }
 
-/// The partition's record with the new data folder id of a node that was declared lost. Its replica is no voter, so it can join
-/// at once.
+/// The partition's record, updated for a node that was declared lost and has returned with a new data folder. Its replica is not a
+/// Raft voter, so it can rejoin at once.
 fn rehomed(record: &PartitionRecord, nodes: &Nodes) -> Option<PartitionRecord> {
     let mut lost = record
         .joined
@@ -266,9 +268,11 @@ fn homes(nodes: &Nodes) -> BTreeMap<NodeId, HomeId> {
     homes.collect()
 }
 
-/// The nodes that may get replicas: live ones, and those of a zone without a live node, whose replica catches up when the node
-/// returns. Each node's data folder id must be known, so that it cannot mistake a lost replica for a new one. No node is skipped
-/// for reporting that id late, because a partition keeps its initial number of replicas.
+/// The nodes that may get replicas of a new partition: live ones, and those of a zone without a live node. The latter catch up when
+/// they return.
+///
+/// Each node's data folder id must be known, so that the node cannot mistake a lost replica for a new one. Placement waits for a
+/// late id and skips no node, because a partition keeps its initial number of replicas.
 fn placeable(nodes: &Nodes) -> Vec<NodeId> {
     let begins = |seen: &NodeSeen| seen.presence == Presence::Here && seen.home.is_none();
     let lost = nodes

@@ -22,7 +22,8 @@ use crate::model::{
     TableRecord, TableStatus, Throughput, TtlStatus, deleted_id, is_deleted,
 };
 
-/// How long enabling or disabling TTL takes. AWS says up to an hour; it need only outlast the caches of the TTL sweepers.
+/// How long enabling or disabling TTL takes. AWS says up to an hour. Here it need only outlast the cached table settings of the
+/// tasks that delete expired items.
 const TTL_SWITCH_MS: u64 = 1_000;
 
 /// One change of the catalog.
@@ -34,7 +35,7 @@ pub enum TableChange {
     KeepStreams(Box<TableRecord>, Vec<Stored<PartitionRecord>>),
     /// Removes the table's catalog record.
     Remove,
-    /// A partition is added, under a number that the transaction takes.
+    /// Adds a partition's catalog record. The transaction allocates the partition's number.
     Place(PartitionRecord),
     /// Removes a partition's catalog record.
     RemovePartition(Stored<PartitionRecord>),
@@ -147,8 +148,8 @@ struct Step<'a> {
 impl Step<'_> {
     fn take_apart(&mut self, now: UnixMillis) {
         if self.record.global.is_some() {
-            // A global table needs running partitions before its deletion, even if just created: they must confirm that other
-            // regions have all writes.
+            // A global table needs running partitions before it is deleted, even if it was just created. They must confirm that the
+            // other regions have all writes.
             self.serves_or_place(IndexNumber::TABLE, &self.table.record.throughput);
             return;
         }
@@ -168,8 +169,7 @@ impl Step<'_> {
         self.changes.extend(all.map(TableChange::RemovePartition));
     }
 
-    /// Keeps a deleted table's partitions for its streams. Readers that lag still get the last changes of a deleted table, until
-    /// its streams are forgotten.
+    /// Keeps a deleted table's partitions until its streams expire, so that lagging stream readers still get the last changes.
     fn keep_streams(&mut self, now: UnixMillis) {
         let all = self.partitions.iter().cloned();
         let (own, of_indexes): (Vec<_>, Vec<_>) =

@@ -1,4 +1,4 @@
-//! Gossips with the other regions of each global table, while this node's voter leads the catalog.
+//! Gossips with the other regions of each global table, while this node is the catalog's Raft leader.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

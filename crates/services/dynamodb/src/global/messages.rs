@@ -9,7 +9,7 @@ use quorate_dynamo_store::MemberId;
 
 use crate::model::{Global, TableRecord};
 
-/// The RPC that takes a table's name, and returns [`Polled`].
+/// The RPC that asks another region about a table name before a replica is added or deleted there. Returns [`Polled`].
 pub(crate) const POLL: &str = "dynamodb.global.look";
 /// The gossip RPC: takes a [`Visit`], and returns [`Visited`].
 pub(super) const VISIT: &str = "dynamodb.global.visit";

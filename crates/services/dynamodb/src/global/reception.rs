@@ -13,8 +13,8 @@ use crate::global::messages::{ASK, Address, AsJson, POLL, Polled, VISIT, Visit, 
 use crate::global::region::{Region, no_member};
 use crate::model::{IdCounter, TableRecord};
 
-/// The timeout for collecting the partitions' replication status. Members and settings are exchanged even while a partition has
-/// no leader.
+/// The timeout for collecting the partitions' replication status. Regions still exchange a global table's membership and settings
+/// while a partition has no leader.
 const STANDING_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Region {

@@ -18,7 +18,8 @@ pub struct Region {
     pub(crate) catalog: Catalog,
     pub(crate) calls: Arc<PartitionCalls>,
     pub(crate) links: Arc<Links>,
-    /// Whether global table writes are numbered. That requires every node of the region to read item format 4.
+    /// Whether each item's writes in a global table get sequence numbers. That requires every node of the region to read storage
+    /// format 4.
     pub(crate) numbers_writes: AtomicBool,
 }
 
@@ -86,7 +87,8 @@ impl Region {
         changed.await.map_err(Trouble::unavailable)
     }
 
-    /// The replication status of this region's replica of a global table, under the replication plan that this node knows.
+    /// The replication progress of this region's replica of a global table, under the replication configuration that this node
+    /// knows.
     pub(super) async fn standing(
         &self,
         name: &str,

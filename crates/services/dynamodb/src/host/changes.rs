@@ -58,7 +58,8 @@ impl Replica {
         }
     }
 
-    /// Sets the partition's change consumers (taps), and advances its clock to now, or to `clock_ms` if that is later.
+    /// Sets the streams and backups that consume the partition's changes. Also advances the partition's clock to now, or to
+    /// `clock_ms` if that is later.
     pub(super) async fn set_taps(&self, taps: Taps, clock_ms: u64) -> Result<(), Refusal> {
         let clock_ms = clock_ms.max(UnixMillis::now().0);
         self.carry_out(&Effect::SetTaps { taps, clock_ms }).await
@@ -88,8 +89,8 @@ impl Replica {
     }
 }
 
-/// The next Raft command that reconciles a partition's change log with its table: an update of the change consumers (taps), or
-/// trimming of old changes. None if nothing is due.
+/// The next Raft command that maintains a partition's change log: it updates the list of streams and backups, or trims old changes.
+/// None if nothing is due.
 pub(super) fn upkeep(
     partition: &Partition,
     table: &TableTaps,
@@ -138,7 +139,7 @@ fn read_shard(partition: &Partition, asked: &ShardRead) -> Result<ShardPage, Rea
         ShardStart::Latest => end,
         ShardStart::Since(at) => partition.first_change_since(shard.kept..end, at.0)?,
         ShardStart::At(at) if at < shard.first || at > end => return Ok(ShardPage::Outside),
-        // A shard's first row is not a stream record, so skipping it loses nothing.
+        // A stream shard's first row only marks its start, so skipping it loses no record.
         ShardStart::At(at) => at.max(shard.first.next()),
     };
     Ok(match partition.changes(from..end, asked.limit)? {

@@ -37,14 +37,15 @@ use crate::routing::{PartitionCalls, RouteError};
 const EXPIRY_EVERY: Duration = Duration::from_secs(5);
 /// The most expired items that one TTL sweep deletes before other background work runs.
 const EXPIRED_MAX: usize = 500;
-/// How long a check of a partition's index definitions is cached, if the leader may not have applied all earlier commands.
+/// How long a new leader trusts its check that the partition's indexes match the table's. The check expires because the leader may
+/// not have applied all earlier Raft commands.
 const DESCRIBED_FOR: Duration = Duration::from_secs(2);
 /// The number of items that one backfill command queues for the GSI.
 const BACKFILL_ITEMS: u32 = 200;
 /// A backfill pauses while the queue of GSI updates (outbox) is longer than this.
 const BACKFILL_OUTBOX_MAX: u64 = 2_000;
 
-/// Why a background task failed. It is retried at the next poll.
+/// Why a partition leader's background task failed. It is retried at the next poll.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DutyError {
     /// Another replica leads, or the partition has no quorum.
@@ -196,8 +197,8 @@ impl Duties {
         });
     }
 
-    /// Starts updating the partition's change consumers and trimming its change log, in a separate task: a backfill may take
-    /// hours.
+    /// Starts a task that updates the partition's list of streams and backups, and trims its change log. It is separate because the
+    /// main background task may backfill a GSI for hours.
     fn start_trim(&self, replica: &Arc<Replica>, taps: &TableTaps) {
         if replica.trims.load(Ordering::Acquire) {
             return;
@@ -244,8 +245,8 @@ impl Duties {
     }
 }
 
-/// Whether the partition's indexes or TTL setting differ from the table's. Compared once for each revision of the table and each
-/// term: another leader may have gone by an older record.
+/// Whether the partition's indexes or TTL setting differ from the table's. They are compared once for each table revision and each
+/// Raft term, because another leader may have applied an older table record.
 fn describes(
     replica: &Replica,
     term: u64,
@@ -272,7 +273,8 @@ fn describes(
     let differs = !is_behind
         && (spec.global_indexes != fed_indexes(&table.record)
             || spec.ttl_attribute != ttl_attribute(&table.record));
-    // A new leader may not have applied all earlier commands, so its comparison is repeated later.
+    // A new leader may not have applied all earlier Raft commands, so its comparison of the partition's indexes with the table's is
+    // repeated later.
     let until = (!replica.is_ready(term)).then(|| (Instant::now() + DESCRIBED_FOR).into());
     *described = (!differs).then_some(Described {
         term,
@@ -308,7 +310,8 @@ impl Work {
         let stats = replica.partition.stats();
         let base = record.index == IndexNumber::TABLE;
         let lacks = |index: &GlobalIndex| base && !record.backfilled.contains(&index.number);
-        // No backfill can finish while the outbox retains entries for a GSI that is being bulk-loaded.
+        // A GSI backfill finishes only when the queue of GSI updates has drained. The queue cannot drain while it retains updates
+        // for a GSI that is being bulk-loaded.
         let is_kept = table.awaiting_seeds().next().is_some();
         let backfills: Vec<_> = table
             .global_indexes
@@ -320,10 +323,11 @@ impl Work {
         let feeds = feed::is_due(replica, table);
         let locked = stats.locks > 0;
         let splits = if matches!(record.state, PartitionState::Splitting { .. }) {
-            // A split in progress is finished the same way, whatever its reason was.
+            // A partition split is already in progress. The remaining steps do not depend on its reason, so any reason will do.
             Some(Reason::Size)
         } else if table.unlogged_indexes().any(lacks) {
-            // Do not split while a GSI is bulk-loaded: the outbox may be long, and a split moves half of it in one batch.
+            // Do not split while a GSI is bulk-loaded: the queue of GSI updates may be long, and a split moves half of it in one
+            // write batch.
             None
         } else {
             splits::reason(record, replica, &stats, split_bytes)
@@ -377,7 +381,7 @@ impl Work {
     }
 }
 
-/// Backfills a GSI: queues all items in the outbox, unless they were bulk-loaded, and records completion once the outbox has
+/// Backfills a GSI: queues all items as index updates, unless they were bulk-loaded, and records completion once the queue has
 /// drained.
 async fn backfill(
     reach: &Reach,

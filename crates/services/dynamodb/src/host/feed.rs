@@ -19,14 +19,15 @@ use crate::messages::{Op, Refusal};
 use crate::model::{IndexNumber, IndexStatus, PartitionNumber, PartitionRecord, TableRecord};
 use crate::routing::{Destination, PartitionCalls, RouteError, TableRoute};
 
-/// Entries taken from the outbox at a time.
+/// The most queued GSI updates that are read and sent at a time.
 const ENTRIES_MAX: usize = 500;
 /// The most bytes in one batch of GSI updates.
 const BATCH_BYTES_MAX: usize = 4 << 20;
-/// The time slice for sending the outbox. Under steady writes the outbox is never empty, and nothing would split or expire.
+/// The time slice for sending queued GSI updates. Under steady writes the queue is never empty, and partition splits and TTL
+/// deletions would starve.
 const TURN: Duration = Duration::from_secs(2);
 
-/// How far outbox entries were sent to the GSIs that are ready, ahead of the GSIs that await their bulk load.
+/// How far the queue of GSI updates has been sent to the existing GSIs, while the updates for a new GSI wait for its bulk load.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Ahead {
     late: BTreeSet<IndexNumber>,
@@ -34,8 +35,8 @@ pub(super) struct Ahead {
 }
 
 impl Ahead {
-    /// How far the replica has sent its outbox to the GSIs that await no bulk load. It resets when the set of waiting GSIs
-    /// changes: an index partition would treat the entries that it missed as duplicates.
+    /// How far the replica has sent its queued updates to the GSIs that are not waiting for a bulk load. The position resets when
+    /// the set of waiting GSIs changes. Otherwise a newly loaded GSI would discard the updates that it missed as duplicates.
     fn of(replica: &Replica, table: &TableRecord) -> Ahead {
         let late = table.unlogged_indexes().map(|index| index.number).collect();
         let known = replica.ahead.lock().expect("no holder panics");
@@ -48,15 +49,15 @@ impl Ahead {
     }
 }
 
-/// Whether the outbox has entries that can be sent.
+/// Whether the partition has queued GSI updates that can be sent.
 pub(crate) fn is_due(replica: &Replica, table: &TableRecord) -> bool {
     replica.partition.outbox_len() > 0
         && (table.awaiting_seeds().next().is_none()
             || Ahead::of(replica, table).upto < replica.partition.outbox_last())
 }
 
-/// Sends the outbox until it is empty or the time slice is over. New entries do not wait for the trim of earlier ones to commit.
-/// False if entries remain, because an index awaits its bulk load.
+/// Sends queued updates to the GSIs, until the queue is empty or the time slice is over. Sending does not wait for the trim of
+/// earlier updates to commit. False if updates remain because a GSI awaits its bulk load.
 pub(crate) async fn drain(reach: &Reach, replica: &Arc<Replica>) -> Result<bool, DutyError> {
     replica.lead().await?;
     let began = Instant::now();
@@ -102,7 +103,7 @@ pub(crate) async fn drain(reach: &Reach, replica: &Arc<Replica>) -> Result<bool,
     }
 }
 
-/// While some GSIs await their bulk load, sends the outbox to the others.
+/// While some GSIs await their bulk load, sends the queued updates to the other GSIs.
 async fn send_ahead(
     reach: &Reach,
     replica: &Arc<Replica>,
@@ -206,7 +207,7 @@ async fn send(
     to: PartitionNumber,
     entries: Vec<OutboxEntry>,
 ) -> Result<(), DutyError> {
-    // Batches that were sent before a split may still be on their way: the index partition is told once to refuse them.
+    // GSI updates that this partition sent before it split may still be in flight. Each GSI partition is told once to refuse them.
     let source = replica.partition.source();
     let fences = if replica.has_fenced(to, source.generation) {
         Vec::new()

@@ -12,17 +12,18 @@ use tokio::time::Instant;
 
 use crate::model::HashRange;
 
-/// Time over which requests are counted.
+/// The length of one measurement window for a partition's request load.
 const WINDOW: Duration = Duration::from_secs(1);
 /// The number of consecutive overloaded windows after which a partition counts as hot.
 const LASTING_WINDOWS: u32 = 4;
 /// The number of sampled hash positions.
 const SAMPLES: usize = 512;
-/// The sampling interval, in half capacity units.
+/// One request's hash position is sampled per this many half capacity units of load.
 const SAMPLE_EVERY: u64 = 8;
 /// The fewest samples needed to choose a split point.
 const SAMPLES_MIN: usize = 48;
-/// The least percentage of the load on the cooler side of a split. Less would not relieve the other side.
+/// A hot partition is split only if the less loaded half gets at least this percentage of the load. Less would not relieve the
+/// other half.
 const SIDE_PERCENT_MIN: usize = 25;
 
 /// The request rates above which a partition is split.
@@ -35,7 +36,7 @@ pub struct HeatLimits {
 }
 
 impl HeatLimits {
-    /// Whether a partition is overloaded: shares of both limits add up, as in AWS.
+    /// Whether a partition is overloaded. As at AWS, the used fractions of the read limit and of the write limit are added.
     fn are_passed(self, reads: u64, writes: u64) -> bool {
         let reads = u128::from(reads);
         let writes = u128::from(writes);
@@ -59,7 +60,7 @@ pub(crate) struct Heat {
     /// Reads, in half capacity units: an eventually consistent read of up to 4 KB counts as one.
     half_reads: AtomicU64,
     writes: AtomicU64,
-    /// Half units of reads and writes together, which drive the sampling.
+    /// The total read and write load in half capacity units, which decides when a request's hash position is sampled.
     weight: AtomicU64,
     samples: Box<[AtomicU64; SAMPLES]>,
     sampled: AtomicU64,
@@ -110,7 +111,7 @@ impl Heat {
     pub(crate) fn note_write(&self, bytes: u64, position: impl FnOnce() -> Option<u64>) {
         let units = bytes.div_ceil(1_024).max(1);
         self.writes.fetch_add(units, Ordering::Relaxed);
-        // Weigh a write unit as three read units (six halves), since a partition serves three times as many of those.
+        // Weigh a write unit as three read units (six half units), since a partition serves three times as many reads as writes.
         self.sample(6 * units, position);
     }
 
@@ -178,14 +179,14 @@ impl Heat {
     }
 }
 
-/// The split point that the sampled positions suggest.
+/// The point at which to split a hot partition, according to the sampled hash positions of its requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cut {
     /// There are too few samples.
     Unknown,
     /// Nearly all requests go to one position, and an item collection cannot be split.
     Useless,
-    /// From this position on, the right half has about half of the load.
+    /// Splitting at this hash position gives each half about half of the load.
     At(u64),
 }
 
@@ -265,7 +266,7 @@ mod tests {
         heat.note_read(100, true, || None);
         heat.note_read(9_000, true, || None);
         heat.poll(start + WINDOW, LIMITS);
-        // 0.5 + 1 + 1 + 3, and half of it after one second.
+        // The reads add up to 0.5 + 1 + 1 + 3 units. The smoothed rate after one second is half of that.
         assert_eq!(heat.rates().reads, 3);
     }
 

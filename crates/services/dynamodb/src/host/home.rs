@@ -23,7 +23,7 @@ use crate::model::HomeId;
 enum Opening {
     /// The folder is intact, and keeps its id.
     Keep,
-    /// Only the id is missing, as in a folder from an older version.
+    /// The data folder is intact but has no id, because an older version created it. It gets one.
     Name,
     /// The item store or the Raft log is missing, so the folder gets a new id.
     Renew,
@@ -53,7 +53,7 @@ pub fn databases(folder: &Path) -> Vec<PathBuf> {
     vec![items_folder(folder), log_folder(folder).join("log")]
 }
 
-/// Makes a stopped node the only voter of all its partitions. Blocks.
+/// Makes a stopped node the only Raft voter of all its partitions. Blocks.
 ///
 /// # Errors
 /// When the log cannot be read or written, or the node runs.

@@ -91,8 +91,8 @@ impl Known {
         (stored.record.number == record.table).then_some(stored)
     }
 
-    /// Whether a replica of that partition belongs on the node: its record says so, or it has none yet and is being created by a
-    /// split or bulk load of a partition on that node.
+    /// Whether a replica of that partition belongs on the node. Either the partition's record lists the node, or a split or bulk
+    /// load of a partition on the node is creating it.
     pub(crate) fn places(&self, number: PartitionNumber, node: &NodeId) -> bool {
         if let Some(record) = self.partition(number) {
             return record.places(node);
@@ -102,7 +102,7 @@ impl Known {
         })
     }
 
-    /// Nodes as voters; those that have never registered are left out.
+    /// The Raft voter identities of these nodes. Nodes that have never registered are left out.
     pub(crate) fn voters(&self, nodes: &[NodeId]) -> Vec<Voter> {
         nodes
             .iter()

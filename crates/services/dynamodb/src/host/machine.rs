@@ -21,9 +21,9 @@ const TERM_BYTES: usize = 8;
 /// The outcome of a committed command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Fate {
-    /// The partition applied the command, with this outcome. None for an empty effect.
+    /// The partition applied the Raft command, with this outcome. None for a no-op command.
     Applied(Option<Outcome>),
-    /// Not applied: it was appended in another term than it was evaluated in.
+    /// The command was not applied: it was appended to the Raft log in another term than the one in which the leader evaluated it.
     OtherTerm,
 }
 
@@ -64,11 +64,11 @@ pub struct SplitDone {
 pub(crate) struct Wakeups {
     /// Splits that were applied.
     pub(crate) splits: mpsc::UnboundedSender<SplitDone>,
-    /// Notified when an outbox has entries.
+    /// Notified when a partition has queued GSI updates.
     pub(crate) work: Arc<Notify>,
 }
 
-/// A partition under a Raft group.
+/// A partition as the state machine of its Raft group.
 pub(crate) struct PartitionMachine {
     partition: Partition,
     store: Store,

@@ -24,7 +24,7 @@ pub(crate) fn is_due(record: &PartitionRecord, replica: &Replica) -> bool {
     !splits && (record.moving.is_some() || !is_settled(record, replica))
 }
 
-/// Whether the group has the voters that the record wants.
+/// Whether the Raft group's voters are those that the partition's catalog record lists.
 pub(crate) fn is_settled(record: &PartitionRecord, replica: &Replica) -> bool {
     let wanted: BTreeSet<VoterId> = record.wanted().iter().map(voter_id).collect();
     replica.group.is_made_of(&wanted)

@@ -44,7 +44,7 @@ const TELL_AGAIN: Duration = Duration::from_millis(200);
 /// A node's DynamoDB configuration.
 #[derive(Clone)]
 pub struct HostConfig {
-    /// Encrypts items and logs.
+    /// The cipher that encrypts the item store and the Raft logs on disk.
     pub cipher: Cipher,
     /// This node's identity and RPC address.
     pub own: Voter,
@@ -58,7 +58,7 @@ pub struct HostConfig {
     pub eventual_delay: Duration,
     /// How long streams keep their records.
     pub stream_retention: Duration,
-    /// Whether the node has an archive.
+    /// Whether the node has an archive, the object storage for backups.
     pub has_archive: bool,
     /// The node's metrics.
     pub recorder: Recorder,
@@ -204,8 +204,8 @@ impl PartitionHost {
         replica.answer(question.op).await
     }
 
-    /// Whether the partition's table is still being filled, by a quorum read. A job that stalled while another one finished must
-    /// not overwrite what clients have written since.
+    /// Whether a restore or import is still filling the partition's table, by a quorum read of the catalog. A stalled job must not
+    /// overwrite what clients have written since another attempt finished.
     async fn is_being_filled(&self, partition: PartitionNumber) -> Result<bool, CatalogError> {
         let Some(partition) = self
             .catalog
@@ -249,14 +249,14 @@ impl PartitionHost {
         replicas.iter().map(|replica| replica.count()).collect()
     }
 
-    /// The callback for a node's exit: the partitions that it led need new leaders.
+    /// The callback for when another node's process exits: the partitions that it led need new leaders.
     #[must_use]
     pub fn on_end(host: &Arc<PartitionHost>) -> OnEnd {
         let groups = host.groups.clone();
         Arc::new(move |node| groups.peer_ended(voter_id(node)))
     }
 
-    /// Waits until this node's log has failed; returns why.
+    /// Waits until this node's Raft log has failed, and returns why.
     pub async fn stopped(&self) -> String {
         self.groups.stopped().await
     }
@@ -341,7 +341,7 @@ impl PartitionHost {
         }
     }
 
-    /// Starts the replicas that are placed here, and removes those that no record names.
+    /// Starts the replicas that the catalog places on this node, and removes those that it does not.
     async fn poll(&self, known: &mut Known, is_routine: bool) -> Result<Scope, PollError> {
         let scope = known.refresh(&self.catalog, is_routine)?;
         if matches!(&scope, Scope::Tables(names) if names.is_empty()) {

@@ -13,7 +13,7 @@ const REST_FACTOR: u32 = 10;
 /// The backoff after a rewrite that failed or lacked disk space.
 const RETRY: Duration = Duration::from_secs(300);
 
-/// Rewrites the store's files whenever they hold much waste, until the future is dropped.
+/// Compacts the item store whenever deleted rows take much space or slow down reads, until the future is dropped.
 pub(super) async fn reclaim(store: Store) {
     loop {
         sleep(POLL_EVERY).await;

@@ -16,7 +16,7 @@ use crate::model::{PartitionNumber, PartitionRecord};
 /// The timeout for the catalog's quorum read.
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Removes those of the candidates that the catalog's newest state does not place here.
+/// Removes this node's replicas of those candidate partitions that the catalog's latest committed state does not place here.
 pub(crate) async fn remove_abandoned(
     host: &PartitionHost,
     candidates: &[PartitionNumber],

@@ -40,9 +40,9 @@ pub(crate) struct Replica {
     joined: bool,
     /// Whether this replica's main background task is running.
     pub(crate) busy: AtomicBool,
-    /// Whether a task changes the group's voters.
+    /// Whether a task is changing the Raft group's voters.
     pub(crate) moves: AtomicBool,
-    /// Whether a task is updating the partition's change consumers, or trimming its change log.
+    /// Whether a task is updating the partition's list of streams and backups, or trimming its change log.
     pub(crate) trims: AtomicBool,
     pub(crate) seat: SeatState,
     /// When the partition was last found too large but impossible to split.
@@ -55,14 +55,15 @@ pub(crate) struct Replica {
     pub(crate) described: Mutex<Option<Described>>,
     /// The last term in which this replica led with all earlier commands applied.
     ready_term: AtomicU64,
-    /// The table's token buckets, if this is its first partition.
+    /// The token buckets that throttle the table. Only the table's first partition has them.
     buckets: Mutex<Buckets>,
     began: Instant,
-    /// The sequence number of the last outbox entry that has reached its GSI.
+    /// The sequence number of the last queued GSI update that has reached its index.
     pub(crate) fed: watch::Sender<u64>,
-    /// How far the outbox was sent to the ready GSIs, while new ones await their bulk load.
+    /// How far the queued GSI updates were sent to the existing GSIs, while new GSIs await their bulk load.
     pub(super) ahead: Mutex<Ahead>,
-    /// The GSI partitions that have fenced off batches sent before a split, each with that split's generation.
+    /// The GSI partitions that were told to refuse the updates that this partition sent before a split, each with that split's
+    /// generation.
     fenced: Mutex<HashSet<(PartitionNumber, u32)>>,
 }
 
@@ -129,7 +130,7 @@ impl Replica {
                 // A scan loads all hash positions evenly.
                 let strong = freshness == Freshness::Strong;
                 self.heat.note_read(page.bytes, strong, || None);
-                // A range only shrinks: if it covers the scan after the read, it did so during the read.
+                // A partition's hash range only shrinks. If it covers the scanned range after the read, it did so during the read.
                 let own = self.partition.spec().range;
                 if own.contains(plan.range.first) && own.contains(plan.range.last) {
                     Ok(Answer::Page(page))
@@ -184,7 +185,8 @@ impl Replica {
             self.heat.note_write(bytes, || Some(entry.position()));
         }
         for source in fences {
-            // Without the fence, a delayed earlier batch from the source could overwrite these entries.
+            // Fence off the sender's pre-split id first. Otherwise a delayed batch of GSI updates from before the split could
+            // overwrite these.
             if self.command(&Effect::Fence { source }).await? != Settled::Done {
                 return Err(Refusal::Elsewhere);
             }
@@ -198,7 +200,7 @@ impl Replica {
         }
     }
 
-    /// Waits, with a timeout, until the GSIs have the outbox's current entries. They are only eventually consistent.
+    /// Waits, with a timeout, until the GSIs have all updates that are queued at this point. GSIs are only eventually consistent.
     async fn wait_for_feed(&self, within: Duration) -> Answer {
         let last = self.partition.outbox_last();
         if self.partition.outbox_len() > 0 && self.group.leadership().own {
@@ -266,7 +268,8 @@ impl Replica {
         }
         let permit = self.group.read_permit(QUORUM_TIMEOUT).await;
         permit.map_err(not_done)?;
-        // Recheck the term: the read permit is valid only if leadership has not changed meanwhile.
+        // Recheck the Raft term: the permission to serve a linearizable read is valid only if the leadership has not changed
+        // meanwhile.
         let after = self.group.leadership();
         if !after.own || after.term != leadership.term {
             return Err(Refusal::NotLeader(self.node_of(after.leader)));
@@ -275,7 +278,7 @@ impl Replica {
         Ok(after.term)
     }
 
-    /// Whether it has led in that term with all earlier commands applied.
+    /// Whether this replica has led in that Raft term with all earlier commands applied.
     pub(crate) fn is_ready(&self, term: u64) -> bool {
         self.ready_term.load(Ordering::Acquire) == term
     }
@@ -345,13 +348,13 @@ impl Replica {
         }
     }
 
-    /// Whether a GSI partition has been told to refuse this partition's batches from before this split generation.
+    /// Whether a GSI partition has been told to refuse the updates that this partition sent before the split of this generation.
     pub(crate) fn has_fenced(&self, index: PartitionNumber, generation: u32) -> bool {
         let fenced = self.fenced.lock().expect("no holder panics");
         fenced.contains(&(index, generation))
     }
 
-    /// Records that an index partition has fenced batches from before this generation.
+    /// Records that a GSI partition refuses the updates that this partition sent before the split of this generation.
     pub(crate) fn note_fenced(&self, index: PartitionNumber, generation: u32) {
         let mut fenced = self.fenced.lock().expect("no holder panics");
         fenced.insert((index, generation));

@@ -12,7 +12,7 @@ use crate::model::PartitionNumber;
 #[derive(Default)]
 pub(crate) struct Replicas {
     running: RwLock<HashMap<PartitionNumber, Arc<Replica>>>,
-    /// The intended leader of the right half of each split in progress whose left half this node leads.
+    /// For each split in progress of a partition that this node leads: the node that should lead the new partition.
     heirs: Mutex<HashMap<PartitionNumber, VoterId>>,
 }
 
@@ -47,7 +47,7 @@ impl Replicas {
         };
     }
 
-    /// Takes the intended leader of a split's right half, once that half exists.
+    /// Takes the node that should lead the new partition of a split, once that partition exists.
     pub(crate) fn take_heir(&self, right: PartitionNumber) -> Option<VoterId> {
         self.heirs.lock().expect("no holder panics").remove(&right)
     }

@@ -25,9 +25,9 @@ use crate::model::{PartitionRecord, TableRecord, TableStatus};
 /// A replica's in-memory state for its global table.
 #[derive(Default)]
 pub(crate) struct SeatState {
-    /// Its table's name.
+    /// The name of the replica's table.
     table: OnceLock<String>,
-    /// Whether a task is updating the partition's replication plan, and whether one is sending to other regions.
+    /// Whether a task is updating the partition's global table configuration, and whether one is replicating to other regions.
     plans: AtomicBool,
     sends: AtomicBool,
     pub(super) progress: Progress,
@@ -44,7 +44,8 @@ impl Replica {
     pub(super) async fn needs_seat(&self, op: &Op) -> Result<bool, Refusal> {
         match op {
             Op::Peer(..) | Op::Standing(..) => Ok(true),
-            // This check may race with the start of strong consistency; such a write is refused when its log entry is applied.
+            // This check may race with the table's switch to multi-region strong consistency. A write that loses the race is
+            // refused when its Raft log entry is applied.
             Op::Write { .. } => Ok(self.partition.is_strong()),
             Op::Get { freshness, .. }
             | Op::Query { freshness, .. }

@@ -86,7 +86,7 @@ impl PartitionHost {
                 }
                 Err(error) => tracing::warn!(partition = %number, %error, "a seed is dropped"),
             }
-            // The sender may have given up.
+            // Ignore a failed reply: the bulk load's sender may have given up.
             let _ = tell.send(planted.map_err(|error| error.to_string()));
         };
         let thread = std::thread::Builder::new().name(String::from("seed"));

@@ -15,11 +15,11 @@ pub(crate) const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 /// The outcome of a proposed Raft command (effect).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Settled {
-    /// The effect was applied, or there was nothing to do.
+    /// The Raft command was applied, or there was nothing to do.
     Done,
-    /// The effect was not applied; the write must be evaluated again.
+    /// The Raft command was not applied; the write must be evaluated again.
     Again,
-    /// The effect was not applied, because the partition's state does not allow it.
+    /// The Raft command was not applied, because the partition's state does not allow it.
     Refused,
 }
 
@@ -30,7 +30,7 @@ pub(crate) struct Settling<A> {
 }
 
 impl Settling<()> {
-    /// Attaches the reply to send once the effect is applied.
+    /// Attaches the reply to send once the Raft command is applied.
     pub(crate) fn with<A>(self, answer: A) -> Settling<A> {
         let told = self.told;
         Settling { told, answer }
@@ -49,7 +49,7 @@ impl<A> Settling<A> {
     }
 }
 
-/// Reads the partition's reply.
+/// Decodes the state machine's reply to a Raft command.
 pub(crate) fn settled(reply: &[u8]) -> Result<Settled, Refusal> {
     settled_as(fate(reply).map_err(|e| Refusal::Unknown(e.to_string()))?)
 }

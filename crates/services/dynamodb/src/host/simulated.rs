@@ -69,7 +69,7 @@ impl SoleReplica {
     /// Wraps a partition whose Raft group is already running.
     #[must_use]
     pub fn new(number: PartitionNumber, partition: Partition, group: HostedGroup) -> SoleReplica {
-        // A replica that joined late differs only in eventual reads, which are not simulated.
+        // The flag for a replica that joined late affects only eventually consistent reads, which are not simulated.
         let replica = Arc::new(Replica::new(number, partition, group, false));
         SoleReplica { replica }
     }

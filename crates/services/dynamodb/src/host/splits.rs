@@ -101,13 +101,15 @@ pub(crate) async fn drive(
             right_bytes: plan.right_bytes,
         };
         if replica.partition.change_log().is_used() {
-            // Advance the clock first: shards end and begin by the partition's clock, which stands still while nobody writes.
+            // Advance the partition's clock before the split, by an update that changes no stream. Stream shards are timestamped by
+            // that clock, which stands still while nobody writes.
             replica.set_taps(Taps::default(), 0).await?;
         }
         let heir = spread::choose(reach, replica, record);
         reach.replicas.note_heir(right, heir.as_ref());
         replica.command(&split).await?;
-        // A command of an earlier term, or one that was refused, has split nothing: nothing may be published.
+        // If the partition still covers the split point, the split command was refused or belonged to an earlier Raft term. The two
+        // halves must then not be written to the catalog.
         if replica.partition.spec().range.last >= plan.at {
             let why = String::from("the split was not carried out");
             return Err(Refusal::Unavailable(why).into());

@@ -16,11 +16,11 @@ use crate::host::duties::Reach;
 use crate::host::replica::Replica;
 use crate::model::{PartitionNumber, PartitionRecord};
 
-/// Longest time that the right half waits for the chosen leader; then this node leads it.
+/// How long a split's new partition waits for its intended leader to take over. After that, this node leads it.
 const HEIR_TIMEOUT: Duration = Duration::from_millis(600);
 /// The timeout for this node to become the leader of a split's right half.
 const OWN_TIMEOUT: Duration = Duration::from_secs(2);
-/// Longest wait for the answer of the node that is to lead.
+/// The timeout for asking the intended leader of a split's new partition to start an election.
 const ASK_TIMEOUT: Duration = Duration::from_millis(200);
 /// The time allowed for an election before it is requested again.
 const ELECTION_TIME: Duration = Duration::from_millis(150);
@@ -29,7 +29,8 @@ const POLL_PAUSE: Duration = Duration::from_millis(5);
 /// The most log entries by which a replica may lag, and still be chosen to lead a split's right half.
 const BEHIND_MAX: u64 = 64;
 
-/// Chooses a node that leads fewer partitions than this one, which also leads the left half.
+/// Chooses the leader of a split's new partition: one of `able` that leads fewer partitions than this node, which keeps leading the
+/// old partition.
 fn decide_heir(own: &NodeId, able: &[NodeId], leads: &BTreeMap<NodeId, usize>) -> Option<NodeId> {
     let leads = |node: &NodeId| leads.get(node).copied().unwrap_or(0);
     let others = able.iter().filter(|node| *node != own);

@@ -13,7 +13,7 @@ use crate::model::spec::spec_of;
 use crate::model::{PartitionNumber, PartitionRecord, PartitionState, ReplicaRole};
 
 impl PartitionHost {
-    /// Starts a replica that the catalog places here; false when it is not time to yet.
+    /// Starts a replica that the catalog places on this node. False if it cannot start yet.
     pub(super) async fn start(
         &self,
         number: PartitionNumber,
@@ -25,15 +25,16 @@ impl PartitionHost {
         let voters = known.voters(record.founders());
         let spec = known.table_of(record).and_then(|t| spec_of(t, record));
         let (Some(spec), true) = (spec, voters.len() == record.founders().len()) else {
-            // Every replica has to begin with the same voters, so all of them must be known.
+            // Every replica of a new partition must start with the same Raft voters, so wait until all of those nodes have
+            // registered.
             return Ok(false);
         };
         let partition = match self.store.partition(id)? {
             Some(partition) if partition.is_being_planted() => return Ok(false),
             Some(partition) => partition,
-            // The left half has not applied the split on this node yet. Doing so will create this replica.
+            // This node's replica of the parent partition has not applied the split yet. Applying it will create this replica.
             None if self.waits_for_split(record, known) => return Ok(false),
-            // A replica that joins begins with the present range.
+            // A replica that joins an existing Raft group begins with the partition's current hash range.
             None if role == ReplicaRole::Joins => self.store.create(id, spec)?,
             None => create_founder(&self.store, id, spec, record)?,
         };
@@ -108,7 +109,8 @@ impl PartitionHost {
             let Some(partition) = self.store.partition(PartitionId(done.right.0))? else {
                 return Ok(());
             };
-            // The right half may already be starting because of its catalog record, which then decides how it begins here.
+            // The split's new partition may already be starting on this node because of its catalog record. That path then decides
+            // its initial state.
             let id = done.right.record_id();
             let record = self.catalog.view().read::<PartitionRecord>(&id)?;
             if self.replicas.get(done.right).is_some() || record.is_some() {
@@ -131,8 +133,8 @@ impl PartitionHost {
     }
 }
 
-/// Creates one of a partition's initial replicas. It may get the log or a snapshot from before a split, so it takes the range
-/// that its partition began with.
+/// Creates one of a partition's initial replicas. It may receive Raft log entries or a snapshot from before a split, so it starts
+/// with the partition's original hash range.
 fn create_founder(
     store: &Store,
     id: PartitionId,
@@ -142,7 +144,8 @@ fn create_founder(
     let mut first = present.clone();
     first.range.last = record.began_with.unwrap_or(record.range).last;
     match store.create(id, first) {
-        // Older releases could make the right half first. This half begins with a snapshot, so it can do without that range.
+        // Older releases could create a split's new partition first, which then overlaps its parent's original hash range. The
+        // parent will get a snapshot, so it can start with its current range.
         Err(StoreError::Overlap) if record.split_off.is_some() => store.create(id, present),
         created => created,
     }
@@ -154,8 +157,8 @@ enum Beginning {
     Empty(Origin),
     /// The replicas were created with the state from a split or a bulk load.
     Split(Origin),
-    /// This replica starts after the others, and is empty until they send their state. That applies to a replica that was put
-    /// here later, and the right half of a split that this node never applied, because its left half came as a snapshot.
+    /// This replica starts after the others, and is empty until it gets their state. It was either placed on this node later, or
+    /// belongs to a split that this node never applied. The latter happens when the parent partition came as a snapshot.
     Late,
 }
 
@@ -163,8 +166,8 @@ impl Beginning {
     fn of(record: &PartitionRecord, partition: &Partition, origin: Origin) -> Beginning {
         match record.split_off {
             None => Beginning::Empty(origin),
-            // Each split increments the generation. A partition created here starts at 0, until a snapshot brings its own
-            // generation.
+            // A generation above 0 means that the data came from a split or a bulk load. A replica created empty on this node has
+            // generation 0 until it gets a snapshot.
             Some(_) if partition.source().generation > 0 => Beginning::Split(origin),
             Some(_) => Beginning::Late,
         }

@@ -17,7 +17,7 @@ use crate::ledger;
 use crate::messages::{Answer, Decision, NotWritten, Op, Refusal};
 use crate::routing::PartitionCalls;
 
-/// The lock age after which its coordinator is presumed dead.
+/// The age of a transaction's lock after which the transaction's coordinator is presumed dead.
 const LOCK_OLD_MS: u64 = 2_000;
 
 /// Checks and locks the items of a transaction that are in this partition.
@@ -31,7 +31,8 @@ pub(crate) async fn prepare(
         let keys: Result<Vec<_>, _> = writes.iter().map(|op| replica.key(op)).collect();
         let keys = keys?;
         let latch = replica.latch(&keys).await?;
-        // A lock must not overtake writes that were evaluated without it.
+        // Wait for in-flight writes of these keys. They were evaluated without the transaction's lock, which must not overtake
+        // them.
         replica.drain(&keys).await?;
         let now = UnixMillis::now().0;
         let poll = || replica.partition.prepare(now, txn, writes, &latch);
@@ -54,7 +55,7 @@ pub(crate) async fn prepare(
                 let stamp_ms = now.max(replica.partition.change_log().clock_ms);
                 return Ok(Answer::Prepared(prepared.answers, stamp_ms));
             }
-            // Refused: another transaction came first. The next evaluation says so.
+            // A refusal means that another transaction locked an item first. Evaluate again, which reports that conflict.
             Settled::Again | Settled::Refused => {}
         }
     }
@@ -93,7 +94,7 @@ pub(crate) async fn finish_at(
     position: u64,
 ) -> Result<Answer, Refusal> {
     finish(replica, txn, decision).await?;
-    // A partition's range only shrinks, so its present range was covered when the transaction ended.
+    // A partition's hash range only shrinks, so the decision was applied to at least its current range.
     let range = replica.partition.spec().range;
     range
         .contains(position)
@@ -101,8 +102,8 @@ pub(crate) async fn finish_at(
         .ok_or(Refusal::Elsewhere)
 }
 
-/// Decides a transaction, unless it is decided; returns the decision. A commit that is asked for too long after the transaction
-/// began is refused: an abort may have been decided and forgotten since.
+/// Records a transaction's commit or abort decision unless one exists, and returns the recorded one. A commit is refused too long
+/// after the transaction began: an abort may have been recorded and have expired since.
 pub(crate) async fn decide(
     replica: &Arc<Replica>,
     txn: TxnId,
@@ -124,7 +125,8 @@ pub(crate) async fn decide(
     }
 }
 
-/// Resolves the transactions whose coordinators are gone: gets a decision from the ledger table, and applies it here.
+/// Resolves the transactions whose coordinators are gone: gets each one's decision from the internal table of decisions, and
+/// applies it to this partition.
 pub(crate) async fn end_old(
     calls: &PartitionCalls,
     replica: &Arc<Replica>,

@@ -36,7 +36,8 @@ impl Replica {
             let key = self.key(op)?;
             let latch = self.latch(std::slice::from_ref(&key)).await?;
             let now = UnixMillis::now().0;
-            // While the key's latch is held, its pending (expected) item images can be applied, but no new ones appear.
+            // Check whether this write is evaluated on the result of an uncommitted one. While the key's latch is held, such writes
+            // can commit, but no new ones appear.
             let on_expected = self.partition.expects(std::slice::from_ref(&key));
             let revision = self.partition.revision();
             let changes_nothing;
@@ -74,8 +75,8 @@ impl Replica {
             let (settled, answer) = settling.wait().await?;
             match settled {
                 Settled::Done if on_expected && changes_nothing => {
-                    // The pending write that this one was evaluated on was not applied if a split or an index change preceded it
-                    // in the log. A command with an effect is then refused too, but an empty one is not.
+                    // This write was evaluated on the result of an uncommitted one, which a preceding split or index change may
+                    // have voided. A real Raft command would then be refused too, but a no-op is not, so check here.
                     if !self.partition.holds(&key) {
                         return Err(Refusal::Elsewhere);
                     }
@@ -131,8 +132,8 @@ impl Replica {
         latch.map_err(|e| Refusal::Unavailable(e.to_string()))
     }
 
-    /// Queues a Raft command (effect) that was evaluated in `term`. `held` (a latch, an expected image) is released once the
-    /// outcome is known, even if no caller waits for it.
+    /// Queues a Raft command that was evaluated in `term`. `held` guards the key, and is dropped once the outcome is known, even if
+    /// no caller waits for it.
     pub(crate) fn submit<T: Send + 'static>(
         self: &Arc<Self>,
         term: u64,
@@ -186,7 +187,7 @@ impl Replica {
             if !leadership.own || leadership.term != term {
                 return;
             }
-            // Commands are applied in order: what was appended before this empty one is applied when it is.
+            // Raft commands are applied in order. Once this no-op is applied, so is everything that was appended before it.
             match self.propose(term, Vec::new()).await {
                 Ok(_) => return,
                 Err(_) => tokio::time::sleep(POLL_PAUSE).await,

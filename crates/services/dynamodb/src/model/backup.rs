@@ -32,19 +32,20 @@ pub enum BackupState {
     Open,
     /// The backup is complete, and no longer needs its table.
     Whole,
-    /// Its objects are removed once nothing reads them.
+    /// The backup is being deleted. Its files are removed once no restore or export reads them.
     Deleting,
 }
 
 /// A base backup: a fuzzy copy of all items, taken while writes continue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Base {
-    /// The attempt's number, which names the base's folder in the archive.
+    /// The number of the attempt that made this base backup. It names the base backup's folder in the archive.
     pub(crate) attempt: u64,
     pub(crate) files: u64,
     pub(crate) items: u64,
     pub(crate) bytes: u64,
-    /// The earliest time that this base backup can restore: no earlier file of the log has a later timestamp.
+    /// The earliest point in time that this base backup can restore. No change log file from before the base backup has a later
+    /// timestamp.
     pub(crate) from: UnixMillis,
     /// The numbers of the log files with the changes made during this base backup.
     pub(crate) log: Range<u64>,
@@ -53,7 +54,7 @@ pub(crate) struct Base {
 /// The end of a backup's archived change log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LogEnd {
-    /// The position at which the log continues in each partition.
+    /// For each partition, the sequence number of the next change to archive.
     pub(crate) places: Vec<(PartitionId, Sequence)>,
     /// The log has every change with a timestamp below this.
     pub(crate) settled_ms: u64,
@@ -66,7 +67,7 @@ pub(crate) struct Chain {
     pub(crate) attempts: u64,
     /// The base backups, oldest first.
     pub(crate) bases: Vec<Base>,
-    /// The numbers of the log's files.
+    /// The numbers of the backup's archived change log files.
     pub(crate) log: Range<u64>,
     pub(crate) end: LogEnd,
 }
@@ -82,7 +83,7 @@ impl Chain {
         self.bases.iter().rfind(|base| base.from <= point_in_time)
     }
 
-    /// The chain without the base backups that no restore to `earliest` or later needs.
+    /// A copy of this backup's file list, without the base backups that no restore to `earliest` or later needs.
     pub(crate) fn since(&self, earliest: UnixMillis) -> Chain {
         let first = self.base_for(earliest).map_or(0, |base| base.attempt);
         let mut kept = self.clone();
@@ -94,7 +95,7 @@ impl Chain {
 /// A backup. Id in the catalog: [`Backup::id_of`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backup {
-    /// Its table's name.
+    /// The name of the backed-up table.
     pub table_name: String,
     /// The table's record as the backup saved it.
     pub(crate) table: TableRecord,
@@ -107,7 +108,7 @@ pub struct Backup {
     #[serde(rename = "moment")]
     pub(crate) point_in_time: Option<UnixMillis>,
     pub(crate) chain: Chain,
-    /// Items and bytes of its table when that was deleted.
+    /// The table's item count and size when it was deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) final_size: Option<(u64, u64)>,
     /// The error of the backup job's last run, if it failed.
@@ -207,7 +208,8 @@ pub enum Filling {
         to_point_in_time: bool,
         /// Why the last attempt failed. The table can be deleted then.
         trouble: Option<String>,
-        /// For disaster recovery: the stream and the backup to resume after the restore, so that they do not see its writes.
+        /// For disaster recovery: the table's stream and continuous backup, which are re-enabled only after the restore so that
+        /// they do not capture its writes.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         resumes: Option<Resumed>,
     },
@@ -217,13 +219,13 @@ pub enum Filling {
     Replica,
 }
 
-/// The stream and the continuous backup that a table gets once it is filled.
+/// The stream and the continuous backup to re-enable on a table after a disaster recovery restore.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resumed {
     pub(crate) stream: Option<StreamView>,
     pub(crate) recovery: Option<BackupKind>,
-    /// The time from which the change consumers' ids derive. It is the same in every attempt, as partitions keep the first ids
-    /// that they get.
+    /// The time from which the ids of the re-enabled stream and backup derive. It is the same in every restore attempt, as
+    /// partitions keep the first ids that they get.
     pub(crate) since: UnixMillis,
 }
 
@@ -242,13 +244,13 @@ impl Resumed {
     }
 }
 
-/// A restore that was given up. DynamoDB has no status for such a table, so the table goes and this says why. Id in the catalog:
-/// the table's name.
+/// The record of an abandoned restore. DynamoDB has no status for such a table, so the table is deleted and this record keeps the
+/// reason. Its catalog id is the table's name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailedRestore {
-    /// When it was given up.
+    /// When the restore was abandoned.
     pub at: UnixMillis,
-    /// The error of its last attempt.
+    /// The error of the restore's last attempt.
     pub why: String,
 }
 

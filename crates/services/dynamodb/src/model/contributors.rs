@@ -13,7 +13,7 @@ pub struct ContributorInsights {
     pub(crate) since: UnixMillis,
 }
 
-/// One of the four rankings of keys.
+/// One of the four Contributor Insights rankings: by partition key or whole key, and by consumed capacity or throttled requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Ranking {
     /// Whether it ranks whole keys, and not partition keys.
@@ -22,11 +22,11 @@ pub struct Ranking {
     pub is_throttled: bool,
 }
 
-/// A ranking of one table or global index.
+/// A Contributor Insights rule: one ranking of the keys of one table or GSI.
 pub struct ContributorRule {
-    /// Its name in CloudWatch.
+    /// The rule's name in CloudWatch.
     pub name: String,
-    /// Its kind.
+    /// The kind of ranking that the rule reports.
     pub ranking: Ranking,
     pub(crate) index: IndexNumber,
 }

@@ -28,7 +28,7 @@ impl Edition {
     }
 }
 
-/// The settings with which a replica was requested.
+/// The settings with which a global table's regional replica was requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Terms {
     /// The replica from which this one was added; none for the original table.
@@ -46,7 +46,8 @@ pub struct Global {
     edition: Edition,
     settings: Settings,
     terms: BTreeMap<MemberId, Terms>,
-    /// The version of this replica's overrides that was last applied. The table may have been changed directly since.
+    /// The version of this regional replica's setting overrides that was last applied to its table. The table may have been changed
+    /// directly since.
     applied: Edition,
     /// AWS's `DisassociationProtectionEnabled`, of this replica alone.
     pub(crate) is_protected: bool,
@@ -117,7 +118,7 @@ impl Global {
         }
     }
 
-    /// Whether this replica was the source of a new one within the last day, and that replica still exists.
+    /// Whether a replica that still exists was added to the global table from this one within the last day.
     pub(crate) fn is_recent_source(&self, id: MemberId, now: UnixMillis) -> bool {
         self.terms.iter().any(|(added, terms)| {
             terms.source == Some(id)
@@ -144,7 +145,7 @@ impl Global {
         ))
     }
 
-    /// Merges another region's state.
+    /// Merges another region's copy of the global table's membership and settings.
     pub(crate) fn merge(&mut self, told: &Global) {
         self.group.merge(&told.group.members);
         if told.edition > self.edition {
@@ -186,8 +187,8 @@ impl TableRecord {
             .is_some_and(|global| global.group.is_strong)
     }
 
-    /// The regions that may have the table's KMS key. A replica that was given no key names its source's key, with its own region
-    /// in the ARN.
+    /// The regions in which the table's KMS key may exist. A replica that was given no key uses the key id of the table that it was
+    /// added from, with its own region in the ARN.
     pub(crate) fn key_regions(&self) -> Vec<RegionName> {
         let has_own = self
             .global
@@ -209,7 +210,7 @@ impl TableRecord {
             .collect()
     }
 
-    /// The table's global state, if the table is the replica with this member id.
+    /// The table's global table state, if the table is the regional replica with this id.
     pub(crate) fn global_as(&self, member: MemberId) -> Option<&Global> {
         self.global
             .as_deref()

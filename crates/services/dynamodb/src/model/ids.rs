@@ -30,7 +30,7 @@ impl IndexNumber {
 pub struct PartitionNumber(pub u64);
 
 impl PartitionNumber {
-    /// The id of its record in the catalog.
+    /// The id of the partition's record in the catalog.
     #[must_use]
     pub fn record_id(self) -> String {
         format!("{:016x}", self.0)

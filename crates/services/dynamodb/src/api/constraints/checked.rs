@@ -25,7 +25,7 @@ pub(crate) fn required<T>(name: &str, value: Option<T>) -> Result<T, ApiError> {
     Ok(value.expect("a missing member is a violation"))
 }
 
-/// Splits an ARN of the form `TABLE-ARN/KIND/LAST` into the table's name and `LAST`.
+/// Splits a table subresource's ARN, of the form `TABLE-ARN/KIND/ID`, into the table's name and the id.
 pub(crate) fn below_table<'t>(
     context: &Context<'_>,
     arn: &'t str,
@@ -59,7 +59,7 @@ impl<'j> Fields<'j> {
         self.string(name)?.map(checked).transpose()
     }
 
-    /// A number from 1 to `max`, which is also its default.
+    /// Reads a numeric request parameter, which must be from 1 to `max`. The default is `max`.
     pub(crate) fn count(&self, name: &str, max: usize) -> Result<usize, ApiError> {
         let Some(count) = self.integer(name)? else {
             return Ok(max);
@@ -89,7 +89,7 @@ impl<'j> Fields<'j> {
     /// A time, which is sent in seconds since 1970.
     pub(crate) fn time(&self, name: &str) -> Result<Option<UnixMillis>, ApiError> {
         if let Some(Json::Decimal(seconds)) = self.get(name) {
-            // The cast saturates.
+            // A float-to-integer cast saturates, so an out-of-range timestamp is clamped.
             return Ok(Some(UnixMillis((seconds * 1e6).round() as u64 / 1_000)));
         }
         Ok(self

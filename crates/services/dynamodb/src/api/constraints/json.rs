@@ -91,7 +91,7 @@ impl<'a> Json<'a> {
     }
 }
 
-/// Parses one JSON value, and charges it against the body's remaining budget of values.
+/// A serde seed that parses one JSON value. It counts the value against the limit on values in one request body.
 #[derive(Clone, Copy)]
 struct Seed<'c>(&'c Cell<usize>);
 

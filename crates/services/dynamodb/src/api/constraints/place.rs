@@ -52,7 +52,7 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// An element of the list here; the first is 0.
+    /// The path of an element of the list at this path; the first index is 0.
     pub(crate) const fn element(&'a self, index: usize) -> Place<'a> {
         Place {
             parent: Some(self),
@@ -60,7 +60,7 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// The value under a key of the map here.
+    /// The path of the value under this key, in the map at this path.
     pub(crate) const fn entry(&'a self, key: &'a str) -> Place<'a> {
         Place {
             parent: Some(self),

@@ -22,21 +22,21 @@ pub(crate) struct Violations {
 
 #[derive(Debug)]
 struct Violation {
-    /// The message of AWS's older validation layer.
+    /// The violations as AWS's older request validator words them. AWS has two validators, with different messages.
     text: String,
-    /// The message of the newer validation layer, which runs first.
+    /// The violation as AWS's newer request validator words it. That validator runs before the older one.
     newer: Option<String>,
     /// Whether a required parameter is missing.
     missing: bool,
 }
 
 impl Violations {
-    /// An empty collector, for an operation that AWS's older validation layer checks.
+    /// An empty collector of constraint violations, for an operation that AWS checks with its older request validator only.
     pub(crate) fn new() -> Violations {
         Violations::default()
     }
 
-    /// An empty collector, for an operation that AWS's newer validation layer checks first.
+    /// An empty collector of constraint violations, for an operation that AWS checks with its newer request validator first.
     pub(crate) fn newer() -> Violations {
         Violations {
             newer: true,
@@ -44,7 +44,7 @@ impl Violations {
         }
     }
 
-    /// The parameter is required.
+    /// Records a violation if the required parameter is missing.
     pub(crate) fn required<T: ?Sized>(&mut self, at: &Place<'_>, value: Option<&T>) {
         if value.is_none() {
             let text = told("null", at, "Member must not be null");
@@ -126,7 +126,7 @@ impl Violations {
         self.push(told(value, at, constraint), None, false);
     }
 
-    /// Records the violation of a length or range constraint, in the wording of both of AWS's validation layers.
+    /// Records the violation of a length or range constraint, in the wording of both AWS's older and newer request validators.
     fn outside(&mut self, value: impl Display, at: &Place<'_>, constraint: &str) {
         let name = at.top_name().filter(|_| self.newer);
         let newer = name

@@ -28,7 +28,8 @@ const ON_DEMAND_BURST_S: u64 = 1;
 /// As at AWS, Contributor Insights counts a write unit as three read units.
 const WRITE_WEIGHT: u64 = 3;
 
-/// The capacity that an admitted operation drew from each limit. A failed operation costs that much.
+/// The capacity units reserved from each throughput limit for an operation that was not throttled. If the operation fails, they
+/// stay charged.
 #[must_use]
 #[derive(Default)]
 pub(crate) struct Admitted {
@@ -376,7 +377,8 @@ fn may_change(record: &TableRecord, index: &GlobalIndex, op: &WriteOp) -> bool {
                 Projection::KeysOnly => false,
                 Projection::Include(names) => names.iter().any(|n| n == name),
             };
-            // The index may need only the table's key attributes. An update that creates the item then adds an index row.
+            // If the GSI's key consists only of the table's key attributes, any update that creates the item also adds an index
+            // row.
             let of_table = |name: &str| record.keys.iter().any(|key| key.name == name);
             index.keys.iter().all(|key| of_table(&key.name))
                 || update

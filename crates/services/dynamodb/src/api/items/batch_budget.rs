@@ -11,7 +11,7 @@ const ANSWER_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// The most bytes of one partition's items in a response.
 const PARTITION_BYTES_MAX: u64 = 1024 * 1024;
 
-/// The space left in a response.
+/// The bytes left in a `BatchGetItem` response, in total and per partition.
 #[derive(Debug)]
 pub(super) struct ResponseBudget {
     whole: u64,
@@ -26,8 +26,8 @@ impl ResponseBudget {
         }
     }
 
-    /// Reserves space for the item at that hash position. An item that does not fit ends its partition's part, or the whole
-    /// answer, so that items come in the order of their keys.
+    /// Reserves space in a `BatchGetItem` response for an item, and returns whether it fits. Once one does not fit, later items of
+    /// its partition, or all later items, are refused too. So items are returned in key order.
     pub(super) fn take(&mut self, table: &TableRoute, to: &Position, bytes: u64) -> bool {
         let partition = table.at(IndexNumber::TABLE, to.position);
         let number = partition.map_or(PartitionNumber::default(), |p| p.number);
@@ -46,8 +46,8 @@ impl ResponseBudget {
     }
 }
 
-/// The part of the hash space whose response size limit applies to this hash position. An on-demand table starts with four
-/// partitions at AWS and with one here. Limiting each quarter separately makes responses as large as at AWS.
+/// The virtual partition whose 1 MB `BatchGetItem` limit applies to this hash position. An on-demand table starts with four
+/// partitions at AWS and with one here. Limiting each quarter of the hash space separately makes responses as large as at AWS.
 fn share(billing: Billing, position: u64) -> u64 {
     match billing {
         Billing::PayPerRequest => position >> 62,

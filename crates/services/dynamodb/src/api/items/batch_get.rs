@@ -159,7 +159,7 @@ async fn fetch_all(
             });
         }
     }
-    // A response lists the unprocessed keys. If none was processed, AWS returns the error instead.
+    // A batch response lists the keys that were throttled as unprocessed. If all were throttled, AWS returns the error instead.
     if let (true, Some(e)) = (under_way.is_empty(), refused) {
         return Err(e);
     }

@@ -142,7 +142,7 @@ async fn write_all(
             (one, admitted, answer)
         });
     }
-    // A response lists the unprocessed items. If none was processed, AWS returns the error instead.
+    // A batch response lists the writes that were throttled as unprocessed. If all were throttled, AWS returns the error instead.
     if let (true, Some(e)) = (under_way.is_empty(), refused) {
         return Err(e);
     }

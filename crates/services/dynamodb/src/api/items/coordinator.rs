@@ -41,7 +41,7 @@ pub(crate) struct Action {
     pub(crate) show_old: bool,
 }
 
-/// One partition's actions, identified by their indexes in the request.
+/// The actions of a transaction that go to one partition, identified by their indexes in the request.
 struct Part {
     places: Vec<usize>,
     to: Destination,
@@ -129,7 +129,7 @@ struct Begun {
     stamp_ms: u64,
 }
 
-/// Records the commit decision in the ledger table, then commits at the partitions.
+/// Records a transaction's commit decision in the internal table of decisions, then commits at the partitions.
 async fn decide(
     context: &Context<'_>,
     Begun {
@@ -155,7 +155,8 @@ async fn decide(
             finish_all(calls, txn, &parts, Decision::Abort).await;
             return Ok(Tried::Again(String::from("the transaction was abandoned")));
         }
-        // The decision may have been recorded despite the error. The partitions will look it up in the ledger.
+        // The commit decision may have been recorded despite the error. The partitions will look it up in the internal table of
+        // decisions.
         Err(e) => return Err(ApiError::internal(e.to_string())),
     }
     let finished = finish_all(calls, txn, &parts, commit).await;
@@ -169,7 +170,7 @@ async fn decide(
                 write: Box::new(ledger::forget(txn)),
                 images: false,
             };
-            // Removing the decision is best effort: a leftover one only costs a row of the ledger.
+            // Deleting the finished transaction's decision is best effort: a leftover only costs one row in an internal table.
             if let Err(e) = calls.write(&ledger::position(&id).into(), op).await {
                 tracing::debug!(error = %e, "a completed decision could not be removed from the ledger");
             }
@@ -221,8 +222,8 @@ async fn prepare_all(
     joined(under_way).await
 }
 
-/// Sends the transaction's decision to every partition, and returns whether all acknowledged it. The others will look it up in
-/// the ledger table.
+/// Sends the transaction's decision to every partition, and returns whether all acknowledged it. A partition that missed it looks
+/// it up in the internal table of decisions.
 async fn finish_all(
     calls: &Arc<PartitionCalls>,
     txn: TxnId,
@@ -237,8 +238,8 @@ async fn finish_all(
     ended.len() == parts.len() && ended.iter().all(Result::is_ok)
 }
 
-/// Sends the decision for one partition's actions, to both halves if it has split since the prepare. A half that was left out
-/// would find the decision deleted, and abort.
+/// Sends a transaction's commit or abort decision to one partition, or to both halves if it has split since the prepare. A half
+/// that missed the decision would later find its record deleted, and abort.
 async fn finish(
     calls: Arc<PartitionCalls>,
     txn: TxnId,

@@ -19,7 +19,7 @@ use crate::routing::{Position, RouteError};
 
 /// The most bytes that one page reads.
 pub(crate) const PAGE_BYTES_MAX: u64 = 1 << 20;
-/// Longest wait for a partition that splits.
+/// The longest time that a query or scan waits for a partition split to finish.
 const MOVE_WAIT: Duration = Duration::from_secs(8);
 /// The delay before retrying a partition that has moved.
 const MOVE_PAUSE: Duration = Duration::from_millis(10);
@@ -49,7 +49,8 @@ pub(crate) struct Searched {
 }
 
 impl Searched {
-    /// The page's total read units. They count against one limit, because only LSIs fetch items from the table.
+    /// The page's total read units, including items fetched from the base table. Only LSI reads fetch, so all units count against
+    /// one throughput limit.
     pub(crate) fn units(&self, strong: bool) -> Units {
         let fetched = Units::whole(self.fetched_units);
         let fetched = if strong { fetched } else { fetched.halved() };
@@ -67,7 +68,7 @@ impl Searched {
 }
 
 impl Pages<'_> {
-    /// A page of one hash key's rows.
+    /// Queries one page of the rows that have one partition key.
     pub(crate) async fn query(
         &self,
         condition: KeyCondition,

@@ -199,7 +199,7 @@ pub(crate) fn check_paths<'p>(
 ) -> Result<(), ApiError> {
     let kind = |name: &str| {
         let is_own = table.keys.iter().any(|key| key.name == name);
-        // A table defines the attributes of its keys and no others.
+        // Only the key attributes of the table and of its indexes have a definition, so a defined attribute is a key.
         table
             .scalar_of(name)
             .map(|_| if is_own { "Key" } else { "IndexKey" })

@@ -16,7 +16,7 @@ const TRANSACTIONS: [&str; 3] = [
     "ExecuteTransaction",
 ];
 
-/// The table of an operation on items.
+/// The routing information of the table that an item operation names.
 ///
 /// # Errors
 /// `ResourceNotFoundException` if the table does not exist, or does not serve yet; `ValidationException` for a transaction on a

@@ -27,7 +27,8 @@ use crate::messages::{Answer, Freshness, Op};
 use crate::model::IndexNumber;
 use crate::routing::{Position, RouteError};
 
-/// The most rounds of reads. Each round after the second is a retry because an item changed.
+/// The most times that `TransactGetItems` reads its items. It needs two equal reads in a row, and retries when an item changed in
+/// between.
 const ROUNDS_MAX: usize = 8;
 /// The pause before a transactional read rereads its items, after one of them changed.
 const PAUSE: Duration = Duration::from_millis(5);

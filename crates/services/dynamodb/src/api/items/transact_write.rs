@@ -37,7 +37,7 @@ pub(crate) const ACTIONS_MAX: usize = 100;
 pub(crate) const REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The timeout for creating the ledger, the internal table of transaction decisions.
 const LEDGER_WAIT: Duration = Duration::from_secs(5);
-/// The polling interval while the ledger table is being created.
+/// The polling interval while the internal table of transaction decisions is being created.
 const LEDGER_POLL: Duration = Duration::from_millis(10);
 
 #[derive(Serialize)]
@@ -115,7 +115,7 @@ impl From<Vec<WriteAnswer>> for Executed {
     }
 }
 
-/// Admits the actions under the throughput limits, all or none.
+/// Reserves capacity for all of a transaction's actions under the throughput limits, or for none.
 pub(crate) async fn admit(
     context: &Context<'_>,
     planned: &[Planned],
@@ -425,7 +425,7 @@ async fn make_ledger(context: &Context<'_>) -> Result<(), ApiError> {
         None => txn.insert(IdCounter::ID, &numbers),
     };
     match catalog.commit(txn).await {
-        // Another gateway or table may have won the race: poll again.
+        // A conflict means that another gateway created this table, or another table, at the same time. The caller polls again.
         Ok(_) | Err(CatalogError::Conflict { .. }) => Ok(()),
         Err(e) => Err(e.into()),
     }

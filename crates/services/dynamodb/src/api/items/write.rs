@@ -231,7 +231,8 @@ pub(crate) fn check_against(
     Ok(())
 }
 
-/// Only UpdateItem also checks the size of the values that it writes, before its condition is evaluated.
+/// Checks the size of the values that an `UpdateItem` writes, before its condition is evaluated. Other operations have no such
+/// check.
 fn check_request_size(op: &WriteOp) -> Result<(), ApiError> {
     match op {
         WriteOp::Update { update, .. } if update.request_bytes() > ITEM_BYTES_MAX => Err(

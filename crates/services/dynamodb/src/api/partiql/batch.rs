@@ -259,7 +259,7 @@ async fn make_all(
     answers
 }
 
-/// Builds one statement's response, and adds its cost to the bill.
+/// Builds the response to one statement of a PartiQL batch, and adds its consumed capacity to `bill`.
 fn respond(
     context: &Context<'_>,
     ready: Result<Ready, ApiError>,

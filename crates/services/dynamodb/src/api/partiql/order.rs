@@ -39,7 +39,7 @@ pub(super) fn arrange(
         found.map(|(_, descends)| *descends)
     };
     let order = Order {
-        // A range key that the clause does not name sorts descending: observed, AWS's documentation does not say it.
+        // A sort key that ORDER BY does not name sorts descending. This was observed at AWS, and is not documented.
         forward: descends(&keys.range) == Some(false),
         hash_forward: descends(&keys.hash).map(|descends| !descends),
     };

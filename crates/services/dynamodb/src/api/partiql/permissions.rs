@@ -55,7 +55,7 @@ pub(crate) fn needs(
             Statement::Update(_) => ("PartiQLUpdate", None),
             Statement::Delete(_) => ("PartiQLDelete", None),
         };
-        // Batches and transactions read single items, and only from the table.
+        // PartiQL batches and transactions read single items, and never from an index.
         let index = index.filter(|_| context.operation == "ExecuteStatement");
         Subject {
             action,

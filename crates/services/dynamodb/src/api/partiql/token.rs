@@ -22,7 +22,7 @@ const DIGEST_BYTES: usize = 16;
 pub(super) struct Place {
     /// How many of the SELECT's key lookups or queries are finished.
     pub(super) done: usize,
-    /// The key at which the first unfinished read stopped.
+    /// The key at which the SELECT's first unfinished query or scan stopped.
     pub(super) last: Option<Item>,
 }
 

@@ -79,7 +79,7 @@ fn failed(number: usize, mut e: ApiError) -> ApiError {
     e
 }
 
-/// Rejects a statement that transactions do not allow, if its table exists.
+/// Rejects a PartiQL statement that transactions do not allow. A statement whose table does not exist is not checked.
 fn check(member: &Member) -> Result<(), ApiError> {
     let Ok(table) = &member.table else {
         return Ok(());

@@ -171,7 +171,7 @@ pub(super) fn table(context: &Context<'_>, name: &str) -> Result<Arc<TableRoute>
     target::table(context, name)
 }
 
-/// The item that an EXISTS checks. None unless it names one item of the table, and a condition beyond the key.
+/// The item that a PartiQL EXISTS checks. None unless its WHERE clause has one full primary key and a further condition.
 pub(super) fn existing(select: &Select, names: &[&str]) -> Option<NamedItem> {
     let named = named_item(&select.condition, names.iter().copied(), Naming::Equality);
     named.filter(|item| select.index.is_none() && !item.rest.is_empty())

@@ -113,7 +113,8 @@ fn on<'a>(action: &'a str, table: Option<&'a str>) -> Subject<'a> {
     }
 }
 
-/// Yields at most one part more than the limit, so that an oversized request is refused without reading it all.
+/// Yields a batch's tables or a transaction's actions, but at most one more than the limit. So an oversized request is refused
+/// without reading it all.
 fn parts<T>(all: Option<impl IntoIterator<Item = T>>) -> impl Iterator<Item = T> {
     all.into_iter().flatten().take(PARTS_MAX + 1)
 }

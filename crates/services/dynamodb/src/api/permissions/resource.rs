@@ -10,8 +10,8 @@ use quorate_wire::access::{Policy, PolicyKind};
 use super::kms::Encrypted;
 use crate::model::{Backup, TableRecord};
 
-/// Completes a required permission by looking up one of this region's tables or backups. A table's policy covers only the table
-/// itself.
+/// Adds the IAM policy context of one of this region's tables or backups to a required permission. A table's resource policy covers
+/// only the table itself.
 ///
 /// # Errors
 /// When records cannot be read.

@@ -28,7 +28,7 @@ const KEY_PARTS: [ConditionKey; 4] = [
 /// One access to a table or an index.
 pub(crate) struct Subject<'a> {
     pub(crate) action: &'a str,
-    /// A name or an ARN.
+    /// The table's name or ARN.
     pub(crate) table: Option<&'a str>,
     pub(crate) index: Option<&'a str>,
 }
@@ -39,9 +39,10 @@ pub(crate) struct Touched {
     /// Keys or whole items.
     pub(crate) items: Vec<Item>,
     pub(crate) attributes: BTreeSet<String>,
-    /// Further condition keys.
+    /// Further IAM condition keys, with their values.
     pub(crate) keys: Vec<(ConditionKey, String)>,
-    /// Set if the request does not fit the schema. The reason would reveal the schema to an unauthorized caller.
+    /// Set if the request does not fit the table's schema, so its IAM condition keys are unknown. Reporting why would reveal the
+    /// schema to an unauthorized caller.
     pub(crate) is_unknown: bool,
 }
 
@@ -55,7 +56,8 @@ impl Touched {
         self.keys.push((name, value.to_string()));
     }
 
-    /// Sets the condition key `Select`, even if the request gives none. Otherwise a read of whole items would pass `…IfExists`.
+    /// Sets the IAM condition key `dynamodb:Select`, even if the request has no `Select`. Otherwise a read of whole items would
+    /// pass a policy's `…IfExists` condition.
     pub(crate) fn select(&mut self, is_projected: bool, index: Option<&str>) {
         self.key(
             keys::dynamodb::Select,
@@ -67,7 +69,7 @@ impl Touched {
         );
     }
 
-    /// Sets the condition key for the returned values. A failed condition can return the whole item too.
+    /// Sets the IAM condition key `dynamodb:ReturnValues`. It also covers a failed condition that returns the whole item.
     pub(crate) fn returns(&mut self, values: Option<&str>, on_failure: Option<&str>) {
         for value in on_failure
             .filter(|word| *word != "NONE")
@@ -103,7 +105,8 @@ impl Subject<'_> {
         Ok((need, route))
     }
 
-    /// The fast path for one item. None if the table is missing or has a KMS key, or if policies read more than the leading key.
+    /// The IAM permission needed for one item, by a fast path. None if the table is missing or has a KMS key, or if policies use
+    /// condition keys other than `dynamodb:LeadingKeys`.
     pub(super) fn need_of_item(
         &self,
         context: &Context<'_>,

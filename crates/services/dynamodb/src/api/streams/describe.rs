@@ -35,7 +35,7 @@ pub(super) async fn find(
     found.ok_or_else(|| not_found(format_args!("Stream: {arn} not found")))
 }
 
-/// A stream of the table with this id in the catalog, or of a deleted table that had it as its name.
+/// Finds a stream of the table with this catalog id, or of a deleted table of the same name.
 pub(super) async fn find_by(
     context: &Context<'_>,
     id: &str,
@@ -148,7 +148,7 @@ async fn with_extents(
             }
         };
         match extents {
-            // The table was deleted meanwhile, and its record has another id.
+            // The table was deleted meanwhile, which moved its record to another catalog id. Look the stream up once more.
             Err(RouteError::Gone) if is_first => is_first = false,
             extents => return Ok((table, stream, extents?)),
         }

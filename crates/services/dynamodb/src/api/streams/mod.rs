@@ -1,5 +1,4 @@
-//! DynamoDB Streams. A stream is a tap (a change consumer) of its table, and its shards are those that the partitions keep for
-//! that tap.
+//! DynamoDB Streams. A stream is a consumer of its table's change log, and the partitions keep its shards.
 
 mod describe;
 mod names;

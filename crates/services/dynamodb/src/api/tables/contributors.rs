@@ -122,7 +122,7 @@ pub(super) async fn list(context: &Context<'_>, fields: &Fields<'_>) -> Result<V
         Some(name) => vec![context.table(table_of(context, name)?).await?],
         None => context.catalog().list::<TableRecord>().await?,
     };
-    // Skip deleted tables and witnesses, whose internal names are not valid table names.
+    // Skip deleted tables and the witnesses of global tables. Their internal names are not valid table names.
     let mut all = tables
         .iter()
         .filter(|it| !it.id.contains(':'))

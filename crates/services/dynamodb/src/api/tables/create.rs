@@ -46,7 +46,7 @@ struct Request<'j> {
     class: Option<&'j str>,
     deletion_protection: Option<bool>,
     policy: Option<&'j str>,
-    /// The name of a parameter that makes the table part of a global table.
+    /// The name of a request parameter that would make the table part of a global table, if the request has one.
     of_global_table: Option<&'static str>,
 }
 
@@ -176,7 +176,7 @@ impl<'j> Request<'j> {
         })
     }
 
-    /// Drops attribute definitions that no key uses. DynamoDB Local accepts them if the table has an index, and public suites
+    /// Drops attribute definitions that no key uses. DynamoDB Local accepts them if the table has an index, and public test suites
     /// send them.
     fn drop_unused(&self, attributes: &mut Vec<AttributeDefinition>) {
         if self.local.is_none() && self.global.is_none() {

@@ -17,7 +17,8 @@ pub(super) async fn put(context: &Context<'_>, body: &Body<'_>) -> Result<Value,
     let fields = body.fields();
     let policy = fields.string("Policy")?;
     let expected = fields.string("ExpectedRevisionId")?;
-    // Ignore this confirmation: no policy restricts an administrator's key, so a policy can always be removed.
+    // Ignore `ConfirmRemoveSelfResourceAccess`: no policy restricts an administrator's access key, so a policy can always be
+    // removed.
     fields.boolean("ConfirmRemoveSelfResourceAccess")?;
     let mut violations = Violations::new();
     violations.required(&Place::of("Policy"), policy);

@@ -97,7 +97,8 @@ async fn switch(
         table.record.status,
     ) {
         (None, None, _) => Ok(()),
-        // This also unblocks the deletion of a table whose final backup cannot be made.
+        // Disabling PITR deletes the continuous backup. That also unblocks the deletion of a table whose final backup cannot be
+        // made.
         (Some(backup), None, _) => Ok(close(catalog, &backup, BackupState::Deleting).await?),
         (_, Some(_), TableStatus::Deleting) => Err(source::no_table(name).into()),
         (_, Some(_), TableStatus::Creating) => {
@@ -123,7 +124,8 @@ async fn switch(
 pub(super) struct Recoverable {
     pub(super) table: TableRecord,
     pub(super) backup: Stored<Backup>,
-    /// A timestamp that covers all writes acknowledged so far. A reader waits until the archive reaches it.
+    /// A timestamp that covers all writes acknowledged so far. A restore or export to it waits until the archived change log
+    /// reaches it.
     pub(super) present: UnixMillis,
 }
 

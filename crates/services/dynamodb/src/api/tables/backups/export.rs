@@ -60,8 +60,8 @@ pub(in crate::api::tables) async fn export(
         };
         let id = new_id();
         let transfer = asked.transfer(context.table_arn(name), &source.table, Way::Export(export));
-        // Rewrite the backup's record unchanged, so that a concurrent check for its readers (`backups::is_read`) gets a write
-        // conflict.
+        // Rewrite the backup's record unchanged. A concurrent deletion that found no restore or export reading the backup then gets
+        // a write conflict.
         let txn = Txn::new().replace(&source.backup, &source.backup.record);
         context.catalog().commit(txn.insert(&id, &transfer)).await?;
         Ok(answer(context, &id, &transfer))

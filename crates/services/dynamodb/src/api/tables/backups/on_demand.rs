@@ -131,7 +131,7 @@ pub(in crate::api::tables) async fn list(
     ))
 }
 
-/// A backup's item count and size, as of its table's deletion or else of its newest base backup.
+/// A backup's item count and size: as of its table's deletion, or else as of its newest full copy of the items.
 fn size(backup: &Backup) -> (u64, u64) {
     let of_base = backup
         .chain

@@ -162,8 +162,8 @@ impl<'j> Target<'j> {
         {
             None => {
                 let record = self.record(context, source, filling)?;
-                // Rewrite the backup's record unchanged, so that a concurrent check for its readers (`backups::is_read`) gets a
-                // write conflict.
+                // Rewrite the backup's record unchanged. A concurrent deletion that found no restore or export reading the backup
+                // then gets a write conflict.
                 let record = insert(context, name, record, |_| Txn::new().hold(backup)).await?;
                 return Ok(
                     json!({ "TableDescription": table_description(context, name, &record) }),

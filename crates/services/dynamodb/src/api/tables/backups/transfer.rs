@@ -19,7 +19,7 @@ const TOKEN_LIFE_MS: u64 = 8 * 3_600_000;
 /// The length limit of prefixes, tokens and similar strings.
 pub(super) const TEXT_CHARS_MAX: usize = 1_024;
 
-/// AWS's API names for either exports or imports.
+/// The names that AWS's API uses for either exports or imports.
 pub(in crate::api::tables) struct Words {
     name: &'static str,
     list: &'static str,
@@ -108,7 +108,8 @@ pub(super) struct TransferRequest {
 }
 
 impl TransferRequest {
-    /// Reads the shared parameters. `place` has the bucket's fields, with the prefix under the name `prefix`.
+    /// Reads the parameters that exports and imports share. `place` is the structure with the S3 bucket's fields, and `prefix`
+    /// names its key prefix field.
     pub(super) fn read(
         body: &Bytes,
         fields: &Fields<'_>,

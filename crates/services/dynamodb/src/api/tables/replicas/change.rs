@@ -34,7 +34,7 @@ pub(in crate::api::tables) async fn update(
             .catalog()
             .commit(Txn::new().replace(&read, &record))
             .await?;
-        // AWS lists a new replica only later.
+        // As at AWS, the response to the request that adds a replica does not list it yet.
         if request.count(Verb::Create) > 0 {
             (record.status, record.global) = (TableStatus::Updating, read.record.global);
         }
@@ -43,7 +43,7 @@ pub(in crate::api::tables) async fn update(
     Ok(changed.await?)
 }
 
-/// Validates another change of a table against its replicas, and propagates it to them.
+/// Validates a change of a table's settings against its global table replicas, and propagates the change to them.
 pub(in crate::api::tables) fn check_settings(
     record: &mut TableRecord,
     before: &TableRecord,
@@ -197,7 +197,7 @@ impl Change<'_> {
         let why = if request.is_strong.is_some_and(|asked| asked != is_strong) {
             "The MultiRegionConsistency of an existing global table cannot be changed"
         } else if is_strong {
-            // All three regions are added in one call, and removed in one.
+            // A strongly consistent global table must get all three of its regions in one call, and be dissolved in one call.
             let fits = match group {
                 None => creates == 2 && witnesses < 2,
                 Some(group) => creates == 0 && [0, group.others().count()].contains(&deletes),

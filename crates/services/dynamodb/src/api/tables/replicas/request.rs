@@ -10,7 +10,7 @@ use crate::api::tables::rules::table_class;
 use crate::model::{Overrides, Reads};
 
 const KEY_LENGTH_MAX: usize = 2_048;
-/// Actions of one request: more than AWS has regions.
+/// The most replica actions in one `UpdateTable` request. It exceeds the number of AWS's regions.
 const ACTIONS_MAX: usize = 100;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -21,7 +21,7 @@ pub(in crate::api::tables) struct IndexRequest<'j> {
 }
 
 impl<'j> IndexRequest<'j> {
-    /// Reads one index. A local index has no throughput of its own; fields that do not apply to it are absent.
+    /// Parses one index definition. An LSI has no throughput of its own; fields that do not apply are absent.
     pub(in crate::api::tables) fn read(fields: &Fields<'j>) -> Result<IndexRequest<'j>, ApiError> {
         Ok(IndexRequest {
             name: fields.string("IndexName")?,
@@ -46,7 +46,7 @@ impl<'j> IndexRequest<'j> {
         read.map(Some)
     }
 
-    /// Validates the index against the model.
+    /// Validates the index definition against AWS's API model.
     pub(in crate::api::tables) fn check(
         &self,
         here: &Place<'_>,
@@ -64,7 +64,7 @@ impl<'j> IndexRequest<'j> {
         Units::check_provisioned(self.provisioned, Some(here), violations);
     }
 
-    /// Validates a list of indexes against the model.
+    /// Validates a list of index definitions against AWS's API model.
     pub(in crate::api::tables) fn check_list(
         name: &str,
         list: Option<&Vec<IndexRequest<'j>>>,
@@ -78,7 +78,7 @@ impl<'j> IndexRequest<'j> {
     }
 }
 
-/// Validates an index's name against the model.
+/// Validates an index's name against AWS's API model.
 pub(in crate::api::tables) fn check_index_name(
     place: &Place<'_>,
     name: Option<&str>,

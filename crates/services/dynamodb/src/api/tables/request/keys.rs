@@ -18,7 +18,7 @@ pub(in crate::api::tables) struct AttributeRequest<'j> {
 }
 
 impl AttributeRequest<'_> {
-    /// The definition, once the request was validated against the model.
+    /// The attribute definition. Call it only after the request was validated against AWS's API model.
     pub(in crate::api::tables) fn definition(&self) -> AttributeDefinition {
         AttributeDefinition {
             name: self.name.unwrap_or_default().to_owned(),
@@ -39,7 +39,7 @@ pub(in crate::api::tables) struct KeyRequest<'j> {
 }
 
 impl KeyRequest<'_> {
-    /// The element, once the request was validated against the model.
+    /// The key schema element. Call it only after the request was validated against AWS's API model.
     pub(in crate::api::tables) fn element(&self) -> KeyElement {
         KeyElement {
             name: self.name.unwrap_or_default().to_owned(),
@@ -73,7 +73,7 @@ pub(in crate::api::tables) fn read_attributes<'j>(
     list.iter().map(one).collect::<Result<_, _>>().map(Some)
 }
 
-/// Validates `AttributeDefinitions` against the model.
+/// Validates `AttributeDefinitions` against AWS's API model.
 pub(in crate::api::tables) fn check_attributes(
     attributes: &[AttributeRequest<'_>],
     violations: &mut Violations,
@@ -106,7 +106,7 @@ pub(in crate::api::tables) fn read_keys<'j>(
     list.iter().map(one).collect::<Result<_, _>>().map(Some)
 }
 
-/// Validates a `KeySchema` of up to `count_max` elements against the model.
+/// Validates a `KeySchema` of up to `count_max` elements against AWS's API model.
 pub(in crate::api::tables) fn check_keys(
     list: &Place<'_>,
     keys: Option<&Vec<KeyRequest<'_>>>,

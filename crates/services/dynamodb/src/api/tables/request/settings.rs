@@ -7,7 +7,7 @@ use crate::api::streams::VIEW_TYPES;
 const BILLING_MODES: [&str; 2] = ["PROVISIONED", "PAY_PER_REQUEST"];
 const SSE_TYPES: [&str; 2] = ["AES256", "KMS"];
 
-/// Validates `BillingMode` against the model.
+/// Validates `BillingMode` against AWS's API model.
 pub(in crate::api::tables) fn check_billing(mode: Option<&str>, violations: &mut Violations) {
     if let Some(mode) = mode {
         violations.one_of(&Place::of("BillingMode"), mode, &BILLING_MODES);

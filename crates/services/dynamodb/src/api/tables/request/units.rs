@@ -53,7 +53,7 @@ impl Units {
         }))
     }
 
-    /// Validates provisioned throughput against the model; `at` is the path of the enclosing structure.
+    /// Validates provisioned throughput against AWS's API model; `at` is the path of the enclosing structure.
     pub(in crate::api::tables) fn check_provisioned(
         units: Option<Units>,
         at: Option<&Place<'_>>,

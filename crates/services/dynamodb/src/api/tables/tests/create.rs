@@ -6,7 +6,7 @@ use super::world::{World, attributes, index, keys, merge, simple};
 
 const INVALID: &str = "One or more parameter values were invalid: ";
 
-/// Each request is refused with the message; where it begins with `…`, with AWS's usual prefix.
+/// Asserts that each request is refused with its message. A leading `…` stands for the usual prefix of AWS's validation errors.
 async fn refused(cases: Vec<(Value, &str)>) {
     let world = World::new();
     for (body, expected) in cases {

@@ -93,7 +93,7 @@ impl World {
         message
     }
 
-    /// Does what the controller and the nodes would do until there is nothing to do.
+    /// Simulates the table controller and the nodes, until all pending table changes are complete.
     pub(super) async fn settle(&self) {
         let region: quorate_base::RegionName = "us-east-1".parse().unwrap();
         let alive: Vec<_> = ['a', 'b', 'c'].map(|z| region.zone(z).node(1)).into();
@@ -192,7 +192,7 @@ pub(super) fn attributes(names: &[&str]) -> Value {
     names.iter().map(one).collect()
 }
 
-/// A key: names before the bar are partition keys, after it sort keys, as in `a b|c`.
+/// Builds a key schema from text such as `a b|c`. Names before the bar are partition keys, and those after it sort keys.
 pub(super) fn keys(text: &str) -> Value {
     let (hash, range) = text.split_once('|').unwrap_or((text, ""));
     let one =

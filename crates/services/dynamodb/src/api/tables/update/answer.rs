@@ -2,8 +2,8 @@
 
 use crate::model::{Billing, TableRecord, Throughput};
 
-/// The table as the answer shows it: provisioned units are those that still hold, the new ones show once it is `ACTIVE`.
-/// Source: the example of UpdateTable in the API reference.
+/// The table as the `UpdateTable` response shows it. It keeps the old provisioned throughput; the new values appear once the table
+/// is `ACTIVE`. Source: the example of `UpdateTable` in the API reference.
 pub(super) fn answered(mut record: TableRecord, before: &TableRecord) -> TableRecord {
     if (before.billing, record.billing) != (Billing::Provisioned, Billing::Provisioned) {
         return record;

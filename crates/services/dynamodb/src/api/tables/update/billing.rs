@@ -150,7 +150,7 @@ pub(super) fn set_provisioned(
 
 fn unchanged(owner: Owner<'_>, throughput: &Throughput) -> ApiError {
     let Throughput { read, write, .. } = throughput;
-    // AWS says "the index" once and "index" afterwards.
+    // AWS's error message calls a GSI "the index" the first time, and "index" afterwards.
     let (which, whose) = match owner {
         Owner::Table => (String::from("the table"), String::from("the table")),
         Owner::Index(name) => (format!("the index {name}"), format!("index {name}")),

@@ -64,7 +64,7 @@ impl Change<'_> {
                      OnDemandThroughput, WarmThroughput"
                 )));
             }
-            // When the billing mode switches, even an unchanged number counts as a change, since nothing was provisioned before.
+            // Apply the GSI's requested throughput, unless this request switched the billing mode and the GSI had none provisioned.
             (Billing::Provisioned, Some(units)) if !switched || throughput.read > 0 => {
                 set_provisioned(Owner::Index(name), units, throughput, self.now)?;
             }
