@@ -47,13 +47,13 @@ pub(crate) async fn carry(mut client: TcpStream, shared: &Shared) -> io::Result<
     }
 }
 
-/// A connection's state, as its requests have changed it.
+/// The state of one client connection to the cache proxy, as the client's commands have changed it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Standing {
-    /// The engine's data generation (era) when this connection first accessed data; it rises when the data may have been replaced.
-    /// From then on, the connection's replies wait until writes are durable.
+    /// Set when this connection first accesses data; from then on, its replies wait until writes are durable. The value is a
+    /// counter that rises whenever the server's data may have been replaced, as by a failover.
     gated_since: Option<u64>,
-    /// When its login runs out.
+    /// When the connection's login expires.
     ends_at: Option<Instant>,
     /// The kind of peer, such as a client or a replica. Used only for a serverless cache.
     peer: Peer,

@@ -32,9 +32,9 @@ pub enum Protocol {
     Redis,
     /// Redis or Valkey, where no reply may expose a write that is not yet durable.
     DurableRedis {
-        /// An account that may run `DEBUG`.
+        /// A Redis account that may run `DEBUG`.
         account: String,
-        /// Its password.
+        /// The password of that Redis account.
         password: String,
     },
     /// Memcached.
@@ -113,7 +113,7 @@ impl Front {
         self.shared.policy.send_replace(policy);
     }
 
-    /// The meter of a serverless cache. It counts nothing for other caches.
+    /// The ECPU meter of a serverless cache. It counts nothing for other caches.
     #[must_use]
     pub fn meter(&self) -> &Arc<Meter> {
         &self.shared.meter
@@ -151,8 +151,8 @@ fn run(socket: Socket, shared: &Arc<Shared>, stop: &CancellationToken) -> io::Re
         .build()?;
     runtime.block_on(async {
         let listener = TcpListener::from_std(socket.into())?;
-        // As a task, the durability gate is scheduled after the connections, so one round of replica acknowledgements releases
-        // all their replies.
+        // Run the loop that confirms durability as a task, so that it is scheduled after the connections. One round of replica
+        // acknowledgements then releases all their replies.
         tokio::spawn(crate::gate::keep(shared.clone()));
         tokio::select! {
             () = stop.cancelled() => Ok(()),

@@ -25,19 +25,19 @@ use crate::probe::{Position, Probe};
 /// Backoff after a failed attempt to confirm that writes are durable.
 const RETRY: Duration = Duration::from_millis(5);
 
-/// Callback that sends a request through the primary's durability gate. True if it answered as a primary: everything that it
-/// replicated before is then durable.
+/// A replica's callback that asks its primary whether replicated writes are durable. True if the server answered as a primary:
+/// everything that it replicated before is then durable.
 pub type Confirm = Arc<dyn Fn() -> Pin<Box<dyn Future<Output = bool> + Send>> + Send + Sync>;
 
 /// The engine's replication role, with the servers that must confirm writes before replies are released.
 #[derive(Clone, Default)]
 pub enum Duty {
-    /// The engine's role is unknown, so replies wait.
+    /// The server's replication role is unknown, so replies to clients are held back.
     #[default]
     Unknown,
     /// The engine is its shard's primary.
     Lead {
-        /// The shard's epoch.
+        /// The shard's epoch, which rises with each change of primary.
         epoch: u64,
         /// All replicas that could be promoted.
         replicas: Vec<SocketAddr>,
@@ -47,9 +47,9 @@ pub enum Duty {
     },
     /// The engine is a replica.
     Follow {
-        /// The shard's epoch.
+        /// The shard's epoch, which rises with each change of primary.
         epoch: u64,
-        /// The recorded primary.
+        /// The address of the shard's primary, according to the catalog.
         primary: SocketAddr,
         /// The callback that asks the primary to confirm durability.
         confirm: Confirm,
@@ -58,9 +58,10 @@ pub enum Duty {
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Progress {
-    /// Raised whenever the engine's data may have been replaced.
+    /// A counter that rises whenever the server's data may have been replaced, as by a failover. Replies read before that must not
+    /// be released.
     era: u64,
-    /// The number of the last round that confirmed writes as durable.
+    /// The number of the last round of replica acknowledgements that confirmed writes as durable.
     round: u64,
 }
 
@@ -75,7 +76,7 @@ pub(crate) struct Gate {
 impl Gate {
     pub(crate) fn set_duty(&self, duty: Duty) {
         self.duty.send_replace(duty);
-        // Wake the durability gate's task, so that it notices a role change before new clients connect.
+        // Wake the task that confirms durability, so that it notices a change of replication role before new clients connect.
         self.wanted.notify_one();
     }
 
@@ -104,7 +105,7 @@ pub(crate) async fn keep(shared: Arc<Shared>) {
     let mut driver = GateDriver {
         gate,
         duty: gate.duty.subscribe(),
-        // No real epoch is 0, so the first assigned role counts as a role change.
+        // No real shard epoch is 0, so the server's first assigned role counts as a role change.
         role: (0, None),
         safe: None,
         is_busy: false,
@@ -129,7 +130,8 @@ struct GateDriver<'g> {
     role: (u64, Option<String>),
     /// The replication ID and offset up to which the currently required servers have confirmed all writes.
     safe: Option<(String, u64)>,
-    /// Whether clients wrote during the last confirmation round. If so, the next round certainly has to wait for replicas.
+    /// Whether clients wrote during the last round of replica acknowledgements. If so, the next round certainly has to wait for
+    /// replicas.
     is_busy: bool,
 }
 

@@ -36,7 +36,7 @@ pub(crate) struct Cost {
 #[derive(Debug, Default)]
 pub struct Meter {
     account: Mutex<Account>,
-    /// Waiting connections take turns, so a busy one cannot starve the others.
+    /// A fair queue for connections that wait for ECPU budget, so that a busy one cannot starve the others.
     queue: tokio::sync::Mutex<()>,
 }
 

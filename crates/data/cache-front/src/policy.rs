@@ -16,13 +16,13 @@ use crate::memcached::Nodes;
 pub struct Policy {
     /// Whether clients may connect without TLS.
     pub allows_plain: bool,
-    /// None where clients may not use TLS.
+    /// The TLS configuration; none if clients may not use TLS.
     pub tls: Option<Tls>,
-    /// None where the engine checks all logins itself.
+    /// The proxy's own check of logins; none if the cache server checks them all.
     pub logins: Option<Logins>,
     /// The answer to Memcached's auto discovery.
     pub nodes: Option<Nodes>,
-    /// None for a node-based cache. A running proxy never switches between the two kinds.
+    /// The settings of a serverless cache; none for a node-based cache. A running proxy never switches between the two kinds.
     pub serverless: Option<Arc<Serverless>>,
 }
 

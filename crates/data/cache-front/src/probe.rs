@@ -9,12 +9,12 @@ use tokio::net::UnixStream;
 
 use crate::requests::encode;
 
-/// Timeout of one `WAIT` command. The durability gate then checks whether it still needs the same replicas.
+/// The timeout of one Redis `WAIT` command. The proxy then checks whether durability still depends on the same replicas.
 const WAIT_MS: u32 = 50;
 /// The size of `REPLCONF GETACK *`, which `WAIT` adds to the replication stream.
 const GETACK_BYTES: u64 = 37;
 
-/// The fields of `INFO replication stats` that the durability gate uses.
+/// A Redis server's replication state: the fields of `INFO replication stats` needed to confirm that writes are durable.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Position {
     /// The replication ID to which offsets refer.
@@ -23,7 +23,7 @@ pub(crate) struct Position {
     pub(crate) leads: bool,
     /// The primary's address, if the replication link is up.
     pub(crate) linked_to: Option<SocketAddr>,
-    /// Its replicas, with the offsets that they have confirmed.
+    /// The server's replicas, with the offsets that they have acknowledged.
     pub(crate) replicas: Vec<(SocketAddr, u64)>,
     /// Full resyncs that the engine has begun to serve since it started.
     pub(crate) full_copies: u64,
@@ -101,11 +101,11 @@ impl Probe {
         Ok(Position::parse(&self.reply().await?))
     }
 
-    /// Waits briefly for so many replicas to confirm all that was written.
+    /// Waits briefly until this number of replicas has acknowledged all writes so far.
     ///
-    /// `WAIT` covers only its own connection's last write, so a `PING` is written to the replicas first. That write would disturb
-    /// a planned failover, which needs a fixed offset. So an empty script goes first: during a failover the engine blocks it, and
-    /// the commands after it.
+    /// `WAIT` covers only its own connection's last write, so a `PING` is written to the replicas first. That write would disturb a
+    /// planned failover, which needs a fixed offset. So an empty script goes first: during a failover the server blocks it, and the
+    /// commands after it.
     pub(crate) async fn ask_replicas(&mut self, replicas: usize) -> io::Result<Confirmation> {
         let commands = format!(
             "EVAL return 0\r\nDEBUG REPLICATE PING\r\nINFO replication\r\n\

@@ -9,8 +9,8 @@ use crate::policy::Login;
 pub(crate) const HELD_BYTES_MAX: usize = 64 << 10;
 /// The most words of a Redis login command, as in `HELLO 3 AUTH user password SETNAME name`.
 const LOGIN_WORDS_MAX: usize = 7;
-/// Commands whose replies expose no data, and so bypass the durability gate. Replicas and agents send them while the gate waits
-/// for those replicas.
+/// Commands whose replies expose no data, and so need not wait until writes are durable. Replicas and agents send them while other
+/// replies wait for those very replicas.
 const WITHOUT_DATA: [&str; 11] = [
     "auth", "client", "cluster", "command", "hello", "info", "ping", "psync", "readonly",
     "replconf", "sync",
@@ -32,7 +32,7 @@ enum State {
     Unread,
 }
 
-/// Why bytes cannot be read further.
+/// Why the request parser cannot consume more bytes.
 pub(crate) enum Stop {
     Incomplete,
     Malformed,
@@ -47,12 +47,12 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    /// Whether a command has passed that may read or write data.
+    /// Whether the client has sent a command that may read or write data.
     pub(crate) fn touches_data(&self) -> bool {
         self.touches_data
     }
 
-    /// Takes bytes, and adds those for the engine to `out`.
+    /// Consumes the client's bytes, and appends those to forward to the server to `out`.
     pub(crate) fn take(&mut self, bytes: &[u8], out: &mut Vec<u8>, check: &mut Check<'_>) {
         let mut joined = std::mem::take(&mut self.held);
         let mut rest = bytes;
@@ -185,8 +185,8 @@ fn replaced(words: &[&[u8]], check: &mut Check<'_>) -> Option<Vec<u8>> {
     Some(encode(&[&words[..before], &login, after].concat()))
 }
 
-/// Replaces a `CLIENT KILL` by address with an unknown subcommand, so that the engine's error keeps its place among the replies.
-/// The engine sees all clients at one socket address, so the kill would end them all, replicas too.
+/// Replaces a `CLIENT KILL` by address with an unknown subcommand, so that the server's error keeps its place among the replies.
+/// Behind the proxy all clients have one socket address, so the kill would disconnect them all, replicas too.
 fn refused(words: &[&[u8]]) -> Option<Vec<u8>> {
     let [name, verb, filters @ ..] = words else {
         return None;

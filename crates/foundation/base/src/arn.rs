@@ -69,7 +69,7 @@ pub struct Arn {
     pub region: RegionName,
     /// The account that owns the resource.
     pub account: AccountId,
-    /// All after the account, as in `db:orders`.
+    /// The part of the ARN after the account, as in `db:orders`.
     pub resource: String,
 }
 

@@ -7,7 +7,7 @@ use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 
-/// Two clocks agree if they are at most this far apart.
+/// Two hosts' wall clocks count as agreeing if they are at most this far apart.
 const CLOCKS_APART_MS_MAX: u64 = 2_000;
 
 static STARTED: LazyLock<Instant> = LazyLock::new(Instant::now);
@@ -27,8 +27,8 @@ fn running_ms() -> u64 {
 pub struct UnixMillis(pub u64);
 
 impl UnixMillis {
-    /// The host's clock, unless it disagrees with the time of the majority of the region's voters. So no caller ever sees a jump
-    /// of one host's clock.
+    /// The host's wall clock, unless it disagrees with the time of a majority of the region's Raft voters, which is then used. So
+    /// no caller sees a jump of one host's clock.
     #[must_use]
     pub fn now() -> UnixMillis {
         let host = UnixMillis::of_host();
@@ -36,7 +36,7 @@ impl UnixMillis {
         overruling.unwrap_or(host)
     }
 
-    /// The time that the region's voters last agreed on, carried forward by the monotonic clock.
+    /// The wall-clock time that the region's Raft voters last agreed on, advanced by the monotonic clock.
     #[must_use]
     pub fn agreed() -> Option<UnixMillis> {
         let start_ms = AGREED_START_MS.load(Ordering::Relaxed);

@@ -31,7 +31,7 @@ pub enum EncryptionError {
 }
 
 impl Key {
-    /// 512 bits for one purpose, as fscrypt takes them.
+    /// Derives a 512-bit subkey for one purpose, the size that fscrypt takes.
     #[must_use]
     pub fn derive_wide(&self, purpose: &[u8]) -> [u8; 64] {
         let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA512, &self.0), purpose);

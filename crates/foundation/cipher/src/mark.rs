@@ -12,7 +12,7 @@ use crate::cipher::Cipher;
 const BEGUN: &str = "sealing-";
 const COMPLETE: &str = "sealed-";
 
-/// The marker file that records a folder's encryption key id and progress.
+/// The marker file that records which key encrypts a folder, and whether unencrypted data may remain in it.
 #[derive(Debug)]
 pub struct EncryptionMark {
     folder: PathBuf,

@@ -36,7 +36,7 @@ impl ScratchFile {
         )))
     }
 
-    /// Where the next write will begin.
+    /// The file offset at which the next write will begin.
     #[must_use]
     pub fn end(&self) -> u64 {
         self.0.offset

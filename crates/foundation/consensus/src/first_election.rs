@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::types::{Voter, VoterId};
 
-/// How long a majority waits for a voter that does not answer.
+/// After a restart, how long a Raft candidate with a majority still waits for a voter that does not answer.
 const SILENT_WAIT: Duration = Duration::from_secs(3);
 /// How long a restarted candidate waits for a voter with a longer log to win the election.
 const AHEAD_WAIT: Duration = Duration::from_secs(10);
@@ -65,8 +65,8 @@ impl FirstElection {
         }
     }
 
-    /// Whether this voter should hold back for one with a longer log. Each campaign would raise the term that the other must
-    /// beat.
+    /// Whether this restarted Raft voter should delay campaigning because another voter has a longer log. Each campaign would raise
+    /// the term that the other must beat.
     pub(crate) fn stands_aside(&self) -> bool {
         self.lock().as_ref().is_some_and(|pending| {
             pending
@@ -76,7 +76,7 @@ impl FirstElection {
         })
     }
 
-    /// Ends the special rules of the first election, once the group has a leader.
+    /// Stops waiting for all voters in elections after a restart, once the Raft group has a leader.
     pub(crate) fn end(&self) {
         *self.lock() = None;
     }
@@ -92,7 +92,7 @@ impl FirstElection {
         F: Future<Output = Result<VoteResponse<VoterId>, E>>,
     {
         let mut answer = ask().await;
-        // Voters often start at slightly different times.
+        // Keep asking a voter that does not answer: voters often start at slightly different times.
         while !self.note(peer, own_last, answer.as_ref().ok()) {
             sleep(POLL_EVERY).await;
             answer = ask().await;
@@ -114,7 +114,7 @@ impl FirstElection {
         let Some(pending) = &mut *self.lock() else {
             return true;
         };
-        // A vote refused because of a read lease carries no log position, so the peer must be asked again.
+        // A vote that was refused because of the leader's read lease carries no log position, so the peer must be asked again.
         let Some(answer) =
             answer.filter(|answer| answer.vote_granted || answer.last_log_id.is_some())
         else {

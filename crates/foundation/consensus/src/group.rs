@@ -19,7 +19,7 @@ use crate::memory::admission::Admission;
 use crate::network::{Network, route};
 use crate::types::{Raft, Voter, VoterId};
 
-/// Entries between two snapshots.
+/// The number of Raft log entries between two snapshots.
 const SNAPSHOT_EVERY_ENTRIES: u64 = 2_000;
 /// Entries kept below a snapshot, so that a voter that was briefly down needs no snapshot.
 const KEEP_ENTRIES: u64 = 500;
@@ -42,7 +42,7 @@ pub struct GroupConfig {
     pub election_ms_min: u64,
     /// The maximum election timeout.
     pub election_ms_max: u64,
-    /// Whether this voter has quarantined a damaged log. It then neither bootstraps a new group nor lets another voter do so.
+    /// Whether this voter has set a damaged Raft log aside. It then neither bootstraps a new group nor lets another voter do so.
     pub had_log: bool,
     /// Encrypts the voter's log.
     pub cipher: Cipher,
@@ -230,9 +230,9 @@ impl Group {
         }
     }
 
-    /// Starts an election to replace a leader that is known to be dead.
+    /// Starts an election to replace a Raft leader that is known to be dead.
     ///
-    /// A voter refuses its vote for `election_ms_max` after a heartbeat, unless it is a candidate itself. So all campaign at
+    /// A voter refuses its vote for `election_ms_max` after a heartbeat, unless it is a candidate itself. So all voters campaign at
     /// once. Within a term the highest voter id wins, and that voter campaigns last. If its log is behind, they retry one after
     /// another.
     pub async fn succeed(&self) {

@@ -123,7 +123,8 @@ impl Recoverable for Tables {
         }
         let partitions = catalog.list::<PartitionRecord>()?;
         let records = || partitions.iter().map(|stored| &stored.record);
-        // These partitions have never served, and may have no log. The controller places them anew.
+        // Discard the partitions of a table or index that was still being created: they have never served, and may have no Raft
+        // log. The controller creates them again.
         for empty in
             records().filter(|p| p.state == PartitionState::Creating && p.split_off.is_none())
         {
@@ -157,7 +158,7 @@ impl Recoverable for Tables {
     }
 }
 
-/// Closes a backup that still captures changes. A continuous backup is replaced by a new one.
+/// In disaster recovery, closes a backup that still captures its table's changes. A continuous backup is replaced by a new one.
 fn begin_anew(
     catalog: &mut Draft,
     id: &str,
@@ -233,8 +234,8 @@ fn is_settled_in(partition: &PartitionRecord, zone: &ZoneName) -> bool {
         && partition.replicas.iter().any(|node| node.zone() == *zone)
 }
 
-/// Marks the replicas outside `zone` as lost. The survivor is made the only voter on its own disk, and the others rejoin as new
-/// replicas.
+/// Marks a partition's replicas outside the surviving `zone` as lost. The surviving replica is separately made the only Raft voter,
+/// and the others rejoin as new replicas.
 fn keep_zone(partition: &mut PartitionRecord, zone: &ZoneName) {
     partition.moving = None;
     for node in partition

@@ -43,7 +43,7 @@ pub struct TableSurvey {
     pub items: u64,
     /// The items' size in bytes, by DynamoDB's rules.
     pub bytes: u64,
-    /// Changes that its global indexes have not confirmed.
+    /// The number of queued updates that the table's GSIs have not confirmed.
     pub outbox_entries: u64,
     /// Its partitions and those of its global indexes, by index and range.
     pub partitions: Vec<PartitionSurvey>,
@@ -54,27 +54,27 @@ pub struct TableSurvey {
 /// A partition's status.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct PartitionSurvey {
-    /// Its number, as in `p7`.
+    /// The partition's name, as in `p7`.
     pub partition: String,
-    /// The global index that it belongs to.
+    /// The GSI that the partition belongs to; none for the base table.
     pub index: Option<String>,
     /// `creating`, `serving` or `splitting`.
     pub state: &'static str,
-    /// Its first hash position: sixteen hexadecimal digits.
+    /// The partition's first hash position, as sixteen hexadecimal digits.
     pub first: String,
-    /// Its last hash position.
+    /// The partition's last hash position.
     pub last: String,
     /// The partition's leader; none if no replica claims to lead.
     pub leader: Option<NodeId>,
-    /// Its items.
+    /// The partition's item count.
     pub items: u64,
     /// The items' size in bytes.
     pub bytes: u64,
-    /// Changes that have not reached global indexes.
+    /// The number of queued updates that have not reached the GSIs.
     pub outbox_entries: u64,
-    /// Recent read units per second, over all its replicas.
+    /// Recent read units per second, summed over the partition's replicas.
     pub reads_per_s: u64,
-    /// Recent write units per second at its leader.
+    /// Recent write units per second at the partition's leader.
     pub writes_per_s: u64,
     /// Its replicas.
     pub replicas: Vec<ReplicaSurvey>,
@@ -87,9 +87,9 @@ pub struct PartitionSurvey {
 /// A replica move in progress.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct MoveSurvey {
-    /// The node that gives up the replica.
+    /// The node from which the replica is moved.
     pub leaves: NodeId,
-    /// The node that gets the replica. It equals the leaving node if that has lost its data.
+    /// The node to which the replica is moved. It equals the source node when a replica that lost its data is rebuilt in place.
     pub joins: NodeId,
 }
 

@@ -68,8 +68,8 @@ impl Recoverable for Caches {
         Ok(snapshot.and_then(|snapshot| catalog.add(id, &snapshot)))
     }
 
-    /// Fails the snapshots in progress. Their object names are not random, so the original and the restored region must not both
-    /// finish one.
+    /// When a region is restored as a copy, fails the cache snapshots in progress. Their object names are not random, so the
+    /// original and the copy must not both finish one.
     fn fork(&self, catalog: &mut Draft, _: UnixMillis) -> Result<(), CatalogError> {
         catalog.change_all(|snapshot: &mut Snapshot| {
             if snapshot.status == SnapshotStatus::Creating {
@@ -172,8 +172,8 @@ fn objects_of(snapshot: &Snapshot) -> Objects {
     }
 }
 
-/// Moves a shard's primary to the surviving `zone`, so that no empty primary wipes its replica there. False if it has no data
-/// there.
+/// Moves a shard's primary to the `zone` that survived a disaster, so that no empty primary wipes its replica there. False if the
+/// shard has no data in that zone.
 fn keep_zone(shard: &mut Shard, zone: &ZoneName, is_cluster: bool, now: UnixMillis) -> bool {
     let is_there = |member: &Member| member.zone().as_ref() == Some(zone);
     if shard.primary.is_none() {

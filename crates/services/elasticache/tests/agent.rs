@@ -355,7 +355,8 @@ async fn a_hand_over_loses_nothing(world: &World) {
     assert_eq!(set_and_wait(world.address(1), "x"), "OK\n2");
 }
 
-/// A primary that shut down cleanly has all writes; still the Sentinels elect another, and it must not lead beside that one.
+/// Even after a clean shutdown with all writes, the Sentinels elect another primary. The restarted server must not act as a second
+/// primary.
 async fn a_primary_that_restarts_lets_another_lead(world: &World) {
     world.until_guarded().await;
     world
@@ -430,7 +431,7 @@ impl World {
         self.shard().members[&MemberNumber(number)].address.unwrap()
     }
 
-    /// Waits until each Sentinel knows the two others and both replicas: before, they promote nobody.
+    /// Waits until each Sentinel knows the two other Sentinels and both replicas. Before that, they promote nobody.
     async fn until_guarded(&self) {
         let knows = |sentinel: &Sentinel| {
             let said = cli(

@@ -19,7 +19,7 @@ pub(crate) use carry::carry_metered;
 /// The nodes of a cluster, as its endpoints report them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Nodes {
-    /// Rises with each change of the nodes.
+    /// The version of Memcached's auto discovery list, which rises with each change of the nodes.
     pub version: u64,
     /// Where clients reach each node.
     pub addresses: Vec<std::net::SocketAddr>,

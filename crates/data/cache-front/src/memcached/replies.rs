@@ -19,12 +19,13 @@ pub(super) struct Replies {
     /// Bytes left of a block of data.
     data: u64,
     opaque: bool,
-    /// Bytes of values beyond the one ECPU that each was charged at request time.
+    /// The bytes of returned values still to be charged as ECPUs. The first ECPU of each value was charged with its request.
     pub(super) unpaid_bytes: u64,
 }
 
 impl Replies {
-    /// Consumes reply bytes, and writes the client's bytes to `out`. Pops an entry from `asked` for each matching reply.
+    /// Consumes memcached's reply bytes, and writes the bytes for the client to `out`. Each `MN` reply pops the pending request in
+    /// `asked` that it answers.
     pub(super) fn take(
         &mut self,
         mut bytes: &[u8],

@@ -13,7 +13,7 @@ pub(super) const NO_OP: &[u8] = b"mn\r\n";
 /// A pending request whose reply the proxy must recognize.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum PendingQuery {
-    /// The client's own no-op.
+    /// A meta no-op (`mn`) that the client sent itself.
     NoOp,
     /// The auto discovery request `config get cluster`.
     Config,
@@ -25,7 +25,7 @@ pub(super) enum PendingQuery {
 enum State {
     /// Inside a command line. Holds the bytes buffered so far.
     Line(Vec<u8>),
-    /// In a block of data: so many bytes are left.
+    /// The parser is inside a data block, of which this many bytes are left.
     Data(u64),
     /// The rest of the connection passes through unparsed.
     Opaque,

@@ -19,10 +19,10 @@ pub(super) const MISSING: &[(&str, &str)] = &[
 /// The reply that the proxy sends instead of the engine's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Answer {
-    /// An unknown-command error. The mark's number is the command's index in [`MISSING`].
+    /// An unknown-command error. The number that the request was tagged with is the command's index in [`MISSING`].
     Missing,
     TooManyArguments,
-    /// A `MOVED` redirect to the primary, for the slot that the mark carries.
+    /// A `MOVED` redirect to the primary, for the slot that the request was tagged with.
     Moved,
     /// An integer reply, with the number that the request was tagged with.
     Number,
@@ -55,21 +55,21 @@ impl Mark {
         format!("front:{}:{}", self.0 as u8, self.1)
     }
 
-    /// Parses the mark from the engine's unknown-command error for [`Mark::name`].
+    /// Recovers the proxy's request tag from the server's unknown-command error, which quotes the fake command of [`Mark::name`].
     pub(super) fn of_refusal(line: &[u8]) -> Option<Mark> {
         Mark::parse(line.strip_prefix(b"-ERR unknown command 'front:")?)
     }
 
-    /// A no-op command that carries this tag, injected before the command whose reply is rewritten. `HELLO` needs neither a login
-    /// nor permissions.
+    /// A no-op `HELLO` that carries this tag. The proxy injects it before a command, and the echoed tag tells it to rewrite the
+    /// next reply. `HELLO` needs neither a login nor permissions.
     pub(super) fn prefix(self) -> Vec<u8> {
         encode(&[b"HELLO", b"2", self.name().as_bytes()])
     }
 
     /// Parses the tag that the engine echoes in its reply to [`Mark::prefix`].
     pub(super) fn of_prefix(line: &[u8]) -> Option<Mark> {
-        // A pub/sub subscriber may send neither `HELLO` nor any command whose reply is rewritten. So the next reply is an error,
-        // which passes unchanged with any mark.
+        // A pub/sub subscriber may send neither the injected `HELLO` nor the command whose reply would be rewritten. So the next
+        // reply is an error too, which no rewrite changes.
         if line.starts_with(b"-ERR Can't execute 'hello'") {
             return Some(Mark(Answer::Ok, 0));
         }

@@ -13,14 +13,14 @@ const NO_CLUSTER: &[u8] = b"-ERR This instance has cluster support disabled";
 /// Incremental parser of the engine's replies.
 #[derive(Debug, Default)]
 pub(crate) struct Replies {
-    /// The beginning of the present line.
+    /// The first bytes of the reply line being parsed.
     head: Vec<u8>,
-    /// Bytes left of the present string, and values of the reply that have not ended yet.
+    /// The bytes left of the current bulk string, and the number of values left in the current reply.
     bytes: usize,
     values: usize,
-    /// The size of the present reply so far.
+    /// The size of the current reply so far.
     size: u64,
-    /// The present reply, if it may be replaced.
+    /// The current reply, buffered if the proxy may replace it.
     held: Option<Vec<u8>>,
     /// The tag that says how to rewrite the next reply.
     mark: Option<Mark>,
@@ -38,7 +38,8 @@ impl Replies {
         let mut unpaid = 0;
         while let Some(first) = rest.first() {
             if self.values == 0 {
-                // A RESP3 push message may arrive between an echoed rewrite tag and the reply that it applies to.
+                // Do not rewrite a RESP3 push message. It may arrive between the server's echo of the proxy's tag and the reply
+                // that the tag applies to.
                 let holds = *first == b'-' || (self.mark.is_some() && *first != b'>');
                 (self.values, self.size, self.held) = (1, 0, holds.then(Vec::new));
             }

@@ -56,7 +56,7 @@ const MALFORMED: &[u8] = b"*x\r\n";
 pub(crate) enum Peer {
     #[default]
     Client,
-    /// An agent, a Sentinel or a replica. Its commands are neither filtered nor charged ECPUs.
+    /// An internal peer: Quorate's agent, a Sentinel or a replica. Its commands are neither filtered nor charged ECPUs.
     Inner,
     /// A replica that has asked for the replication stream.
     Replica,
@@ -68,16 +68,17 @@ pub(crate) enum Peer {
 #[derive(Debug, Default)]
 pub(crate) struct Screen {
     held: Vec<u8>,
-    /// Bytes left of the present argument, and arguments left after it.
+    /// The bytes left of the current argument, and the number of arguments after it.
     bytes: usize,
     arguments: usize,
     /// Remaining bytes of the current command that incur no further ECPU charge.
     prepaid: u64,
     cost: Cost,
     peer: Peer,
-    /// Inside a transaction, where the engine would queue an injected prefix command.
+    /// Whether the client is inside `MULTI`. The server would then queue the command that the proxy injects to tag a reply.
     in_transaction: bool,
-    /// Set after `CLIENT REPLY SKIP`, which would suppress the reply to an injected prefix command instead.
+    /// Set after `CLIENT REPLY SKIP`. If the proxy injected a command next, the server would skip the reply to that one instead of
+    /// the client's.
     skips_reply: bool,
 }
 
@@ -149,8 +150,8 @@ impl Screen {
         Ok(taken)
     }
 
-    /// Charges for a command and tracks the connection's state. Returns the reply tag that replaces the command, if the proxy
-    /// answers it.
+    /// Charges ECPUs for a command and tracks the connection's state. If the proxy answers the command itself, returns the tag that
+    /// is sent to the server in its place.
     fn begin(
         &mut self,
         words: &[&[u8]],
@@ -218,7 +219,7 @@ fn first_words<'b>(rest: &mut &'b [u8]) -> Result<(Vec<&'b [u8]>, usize), Stop> 
     Ok((words, arguments - ahead))
 }
 
-/// The proxy's substitute reply (mark) for a command that the engine must not run.
+/// For a command that the server must not run, the tag that tells the proxy which reply to give instead.
 fn refusal(words: &[&[u8]], unread: usize, cache: &Serverless) -> Option<Mark> {
     let (name, arguments) = words.split_first()?;
     if arguments.len() + unread > ARGUMENTS_MAX {

@@ -23,7 +23,8 @@ fn commands(all: &[&str]) -> String {
     String::from_utf8(all.iter().flat_map(one).collect()).unwrap()
 }
 
-/// The output and its price in bytes. Neither may depend on how the input is cut.
+/// Feeds `input` through a parser, and returns the output and the bytes charged as ECPUs. Neither may depend on how the input is
+/// split.
 fn through<S: Default>(
     input: &str,
     take: impl Fn(&mut S, &[u8], &mut Vec<u8>) -> u64,

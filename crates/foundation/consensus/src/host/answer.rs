@@ -186,7 +186,7 @@ impl Cell {
                         if answer.is_success() {
                             let mut poll = self.poll.lock().expect("no holder panics");
                             poll.note_followed(leader, from.incarnation);
-                            // Another replica leads, so any leadership transfer by this one is over.
+                            // Another replica is the Raft leader, so cancel any leadership transfer that this one began.
                             self.stay();
                         }
                         Answer::Append(answer)
@@ -222,7 +222,8 @@ impl Cell {
         if candidate > self.log.vote().leader_id && self.leading().is_ok() {
             self.probe();
         }
-        // Refuse at once while this replica has promised its leader not to vote. `save_vote` enforces that too, but by waiting.
+        // Refuse the vote at once while the leader's lease holds, during which this replica has promised not to vote. `save_vote`
+        // enforces that too, but by waiting.
         if !self
             .log
             .guard()
@@ -274,7 +275,7 @@ impl Cell {
             };
             let mut server = self.server();
             let led = server.wait_for(|server| server.state == ServerState::Leader);
-            // A timeout needs no handling: the loop retries.
+            // A timeout of this election attempt needs no handling: the loop retries.
             if let Ok(Err(_)) = tokio::time::timeout(wait, led).await {
                 return Err(GroupError::Unavailable(String::from(
                     "this replica has stopped",

@@ -37,7 +37,7 @@ pub(crate) struct Mark {
 }
 
 impl Mark {
-    /// The applied position of a group's initial state, as if the entry that forms the group had produced it.
+    /// The applied log position of a Raft group's initial state. It is as if the entry that forms the group had been applied.
     pub(crate) fn of_birth(voters: &[Voter]) -> Mark {
         let first = LogId::new(LeaderId::default(), 0);
         let ids: BTreeSet<_> = voters.iter().map(Voter::id).collect();
@@ -146,8 +146,8 @@ impl Applied {
         failed(ErrorVerb::Write, e)
     }
 
-    /// Applies entries in batches split at membership changes, so that each batch's marker names the voters in force for its
-    /// commands.
+    /// Applies Raft log entries in batches that are split at membership changes. The applied position stored with each batch then
+    /// names the voters in force for its commands.
     fn apply_now(&mut self, entries: &[Entry]) -> io::Result<Vec<Answers>> {
         let changes = |entry: &Entry| matches!(entry.payload, EntryPayload::Membership(_));
         let mut answers = Vec::with_capacity(entries.len());

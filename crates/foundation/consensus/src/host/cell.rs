@@ -28,12 +28,13 @@ use crate::types::{Voter, VoterId};
 
 pub(crate) type ServerMetrics = RaftServerMetrics<VoterId, Voter>;
 
-/// After a follower rejects a commit notice, the leader sends real heartbeats instead of notices for this long.
+/// After a follower rejects a one-way message with the commit index, the leader sends full Raft heartbeats instead for this long.
 const PROBE_TIME: Duration = Duration::from_millis(1_000);
 /// How long a leader suspends its leadership during a transfer to another voter.
 const YIELD_TIME: Duration = Duration::from_millis(1_500);
 
-/// The deadline until which the leader sends real heartbeats, whose replies openraft sees, instead of one-way commit notices.
+/// The deadline until which the leader sends full Raft heartbeats, whose replies openraft sees, instead of one-way commit index
+/// updates.
 #[derive(Default)]
 pub(crate) struct Probe {
     until: AtomicU64,
@@ -50,7 +51,7 @@ impl Probe {
     }
 }
 
-/// The successor to which a leader yields, and the deadline.
+/// A leadership transfer in progress: the intended successor, and the deadline.
 struct Yielding {
     to: Option<Voter>,
     until: BootTime,
@@ -70,7 +71,7 @@ pub(crate) struct Cell {
     pub(crate) probe: Arc<Probe>,
     pub(crate) first_election: Arc<FirstElection>,
     pub(crate) poll: Mutex<LeaderWatch>,
-    /// Allows one round of leadership confirmation at a time. Waiters reuse the lease that it obtains.
+    /// Allows only one quorum confirmation of leadership at a time. Reads that wait for it reuse the lease that it obtains.
     pub(crate) round: tokio::sync::Mutex<()>,
     pub(crate) renewing: AtomicBool,
     pub(crate) proposals: mpsc::Sender<Proposal>,
@@ -204,7 +205,7 @@ impl Cell {
         nodes.map(|(id, voter)| (*id, voter.clone())).collect()
     }
 
-    /// Whether this replica leads a group that `peer` is in.
+    /// Whether this replica is the leader of its Raft group, and `peer` is a member of that group.
     pub(crate) fn leads_with(&self, peer: VoterId) -> bool {
         let server = self.server.borrow();
         let membership = server.membership_config.membership();
@@ -227,7 +228,7 @@ impl Cell {
         self.log.guard().drop_lease();
     }
 
-    /// Cancels `give_way`, so that this replica may lead again.
+    /// Cancels a leadership transfer or a step-down, so that this replica may lead again.
     pub(crate) fn stay(&self) {
         *self.yielding() = None;
     }
@@ -243,7 +244,8 @@ impl Cell {
         let _ = self.raft.trigger().heartbeat().await;
     }
 
-    /// Sends real heartbeats for a while, so that openraft finds out if a follower has another leader or lacks entries.
+    /// Sends full Raft heartbeats for a while, instead of one-way commit index updates. openraft then finds out if a follower has
+    /// another leader or lacks entries.
     pub(crate) fn probe(self: &Arc<Self>) {
         if self.probe.is_wanted() {
             return;
@@ -283,7 +285,7 @@ impl Cell {
         }
     }
 
-    /// Ends the replica; its log stays.
+    /// Stops the replica, and keeps its Raft log on disk.
     pub(crate) async fn stop(&self) {
         if let Some(proposer) = self.proposer.lock().expect("no holder panics").take() {
             proposer.abort();

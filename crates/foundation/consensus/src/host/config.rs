@@ -10,8 +10,8 @@ use crate::types::{Voter, VoterId};
 
 /// How long a follower refuses its vote to others after it confirmed a leader, by its own clock.
 pub(crate) const PROMISE: Duration = Duration::from_millis(500);
-/// How long a leader may read after a quorum confirmed it, counted from before it asked, by its own clock.
-/// Shorter than `PROMISE` by a fifth: clocks may differ in rate by 10 % over this time.
+/// The leader's read lease: how long it may serve reads after a quorum confirmed it, counted from before it asked. It is a fifth
+/// shorter than the followers' promise not to vote (`PROMISE`), so clock rates may differ by 10 %.
 pub(crate) const LEASE: Duration = Duration::from_millis(400);
 /// A read renews the leader's lease early when less than this remains.
 pub(crate) const LEASE_RENEWED_BELOW: Duration = Duration::from_millis(150);
@@ -23,8 +23,8 @@ pub(crate) const APPEND_TIMEOUT_MS: u64 = 3_000;
 /// The timeout of a vote request, which needs two fsyncs. After each append, openraft also refuses votes for this long plus one
 /// millisecond, so it must be well below the election timeout.
 pub(crate) const VOTE_TIMEOUT_MS: u64 = 500;
-/// Longest time that a peer works on one message of a batch: it must not hold up the others. A slower message is retried, and has
-/// finished by then.
+/// The time limit for a peer to handle one Raft message of a batch, so that it does not hold up the rest. A slower message is
+/// retried, and has finished by then.
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Backoff after the first attempt to form a group whose other voters are not up yet. It grows linearly, because each attempt
@@ -32,7 +32,8 @@ pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 pub(crate) const FORM_RETRY_MS: std::ops::Range<u64> = 25..45;
 /// The number of quick election attempts by a new group's preferred leader, before it falls back to normal election timeouts.
 pub(crate) const FORM_TRIES_MAX: u32 = 16;
-/// The quick election attempts after a leader is known to be dead. Their first backoff is four times that of a new group.
+/// The number of quick election attempts after a Raft leader is known to be dead. Their first backoff is four times that of a new
+/// group.
 pub(crate) const SUCCEED_TRIES: u32 = FORM_TRIES_MAX - 3;
 /// The range of the random election delay after the leader's process has restarted or exited.
 pub(crate) const REELECT_MS: std::ops::Range<u64> = 20..320;
@@ -66,15 +67,17 @@ pub(crate) const BUNDLES_IN_FLIGHT_MAX: usize = 2;
 pub(crate) const BUNDLE_MESSAGES_MAX: usize = 256;
 /// Maximum queued messages for one peer. Further ones are dropped, as a network might.
 pub(crate) const MESSAGES_WAITING_MAX: usize = 16_384;
-/// How long a commit notice is delayed when more writes are queued, since the next append carries the commit index anyway.
+/// How long the leader delays sending its commit index to followers when more writes are queued. The next append carries the index
+/// anyway.
 pub(crate) const NOTICE_DELAY: Duration = Duration::from_millis(15);
 /// A group whose appends are closer together than this is busy.
 pub(crate) const BUSY_WITHIN: Duration = Duration::from_millis(5);
 /// How long a busy group delays sending its commit index when no writes are queued, in case the next append carries it.
 pub(crate) const BUSY_NOTICE_DELAY: Duration = Duration::from_millis(4);
-/// Delay between a busy group's appends to a follower that the last commit did not need, so that its batches grow.
+/// In a busy Raft group, the delay between appends to a follower that the last commit's quorum did not need. That follower then
+/// gets larger batches.
 pub(crate) const SPARE_FOLLOWER_PAUSE: Duration = Duration::from_millis(8);
-/// Backoff before a lost commit notice is resent.
+/// The backoff before the leader resends a lost commit index update.
 pub(crate) const NOTICE_AGAIN_AFTER: Duration = Duration::from_millis(400);
 
 /// The size of one chunk of a snapshot transfer.

@@ -60,7 +60,7 @@ pub struct IdCounter {
 }
 
 impl IdCounter {
-    /// The record's id.
+    /// The id of the counters' catalog record.
     pub const ID: &'static str = "numbers";
 
     /// Takes the next table number.

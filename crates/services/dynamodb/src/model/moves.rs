@@ -18,19 +18,20 @@ use quorate_control::Record;
 pub struct HomeId(pub u64);
 
 impl HomeId {
-    /// A placeholder id for a node that was declared lost, until it returns with a new data folder.
+    /// A placeholder for the data folder id of a node that was declared lost, until it returns with a new folder.
     pub const LOST: HomeId = HomeId(0);
 }
 
-/// The folder that a node has its replicas in. Id in the catalog: the node's.
+/// A node's catalog record for DynamoDB: the id of its data folder, and the features that it supports. Its catalog id is the
+/// node's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeHome {
     /// The data folder's id.
     pub home: HomeId,
-    /// Whether the node has an archive, without which nothing is backed up.
+    /// Whether the node has an archive, the object storage that backups need.
     #[serde(default)]
     pub has_archive: bool,
-    /// The newest format of items that it reads; 0 from versions that did not say.
+    /// The newest item storage format that the node reads; 0 for releases that do not report it.
     #[serde(default)]
     pub items_format: u32,
     /// Whether the node supports bulk-loading partitions.
@@ -46,19 +47,19 @@ impl Record for NodeHome {
 /// The stage of a replica move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MoveStage {
-    /// The first stage if the joining node has lost its data: both nodes are removed from the Raft voters. The joining one may
-    /// already be a voter, and must not vote again without its log.
+    /// The first stage of a replica move whose destination node has lost its disk: the source and the destination are both removed
+    /// from the Raft voters. The destination may be a voter from before the loss, and must not vote again without its log.
     Leaving,
-    /// The new replica becomes a voter in place of the old one.
+    /// The new replica becomes a Raft voter in place of the old one.
     Joining,
 }
 
 /// A move of a partition's replica to another node, or its rebuild in place.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Move {
-    /// The node that gives its replica up.
+    /// The node from which the replica is moved.
     pub leaves: NodeId,
-    /// The node that gets the replica. It equals the leaving node if that has lost its data.
+    /// The node to which the replica is moved. It equals the source node when a replica that lost its data is rebuilt in place.
     pub joins: NodeId,
     /// The id of the data folder in which the new replica is created.
     pub home: HomeId,
@@ -75,7 +76,7 @@ pub enum ReplicaRole {
     Founds,
     /// The node runs a replica that joined later, from another replica's state.
     Joins,
-    /// The node has lost its replica's data, and must not run the replica yet.
+    /// The node has lost its replica's data. It must not run the replica until the Raft group has removed it from the voters.
     Waits,
 }
 

@@ -62,13 +62,13 @@ impl HashRange {
 pub enum PartitionState {
     /// The partition is assigned to nodes, but its leader has not yet reported that it serves.
     Creating,
-    /// Its leader serves.
+    /// The partition's leader serves requests.
     Serving,
     /// The partition is being split: the hash positions from `at` on go to the new partition `right`.
     Splitting {
-        /// The first position of the right half.
+        /// The first hash position of the new partition that the split creates.
         at: u64,
-        /// The number of the right half, which has no record before the split is done.
+        /// The number of the new partition, which has no catalog record until the split is done.
         right: PartitionNumber,
     },
 }
@@ -84,14 +84,14 @@ pub struct PartitionRecord {
     pub index: IndexNumber,
     /// The partition's hash range.
     pub range: HashRange,
-    /// The nodes of its replicas, in different zones where there are as many.
+    /// The nodes of the partition's replicas, in different zones if there are enough zones.
     pub replicas: Vec<NodeId>,
-    /// The replica that leads first.
+    /// The node whose replica should be the partition's first leader.
     pub preferred: NodeId,
-    /// Its lifecycle state.
+    /// The partition's lifecycle state.
     pub state: PartitionState,
-    /// The partition that this one was split from, or replaced by a bulk load. Its nodes create this one. None for a partition
-    /// that began empty.
+    /// The partition that this one was split from, or that this one replaced in a bulk load. The nodes of that partition create
+    /// this one. None for a partition that began empty.
     pub split_off: Option<PartitionNumber>,
     /// The partition's initial hash range, if it has split since. A replica that replays the whole log starts with that range.
     #[serde(default)]
@@ -99,7 +99,8 @@ pub struct PartitionRecord {
     /// The GSIs whose backfill from this partition is complete.
     #[serde(default)]
     pub backfilled: BTreeSet<IndexNumber>,
-    /// The id of the data folder in which each node's replica was created. A node with another id must rebuild its replica.
+    /// For each node, the id of the data folder in which its replica was created. A node whose folder has another id has lost the
+    /// data, and must rebuild its replica.
     #[serde(default)]
     pub homes: BTreeMap<NodeId, HomeId>,
     /// The partition's initial replicas, if they have changed since.
@@ -111,7 +112,7 @@ pub struct PartitionRecord {
     /// The replica move in progress, if any.
     #[serde(default)]
     pub moving: Option<Move>,
-    /// The partitions that are being bulk-loaded on the same nodes to replace this one.
+    /// The partitions that are being bulk-loaded on this partition's nodes, and that will replace it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub successors: Vec<PartitionNumber>,
     /// For a GSI that was bulk-loaded into an existing table: the number that its rows are stored under, in place of the table's.
@@ -150,7 +151,7 @@ impl PartitionRecord {
         wanted
     }
 
-    /// Whether the node has a replica, or is to have one.
+    /// Whether the node has a replica of this partition, or is to get one.
     #[must_use]
     pub fn places(&self, node: &NodeId) -> bool {
         self.replicas.contains(node) || self.moving.as_ref().is_some_and(|m| m.joins == *node)

@@ -11,7 +11,7 @@ impl TableRecord {
         self.schema_of(&self.keys)
     }
 
-    /// Keys with the types that the table defines.
+    /// The key schema of these key elements, with the attribute types that the table defines.
     #[must_use]
     pub fn schema_of(&self, keys: &[KeyElement]) -> KeySchema {
         let of_role = |role: KeyRole| {

@@ -11,7 +11,7 @@ use crate::model::{
     TableClass, TableRecord, TableStatus, Throughput, TimeToLive, TtlStatus,
 };
 
-/// The settings that all regions share.
+/// The table settings that all regions of a global table share.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Settings {
     indexes: Vec<GlobalIndex>,
@@ -63,8 +63,8 @@ impl Settings {
         }
     }
 
-    /// The settings that propagate to other regions, with provisioned units masked. Local scaling must not undo another region's
-    /// concurrent change.
+    /// The table settings that propagate to a global table's other regions. Provisioned throughput is masked, so that local auto
+    /// scaling cannot undo another region's concurrent change.
     pub(super) fn shared(mut self) -> Settings {
         let all = self
             .indexes
@@ -81,7 +81,8 @@ impl Settings {
         self
     }
 
-    /// Applies the shared settings to the table, as far as its state allows. The next call does the rest.
+    /// Applies a global table's shared settings to this region's table, as far as the table's state allows. A later call does the
+    /// rest.
     pub(super) fn apply(&self, table: &mut TableRecord, region: &RegionName, now: UnixMillis) {
         self.apply_indexes(table);
         share_throughput(&self.throughput, &mut table.throughput);
@@ -148,7 +149,8 @@ impl Settings {
                 None => (index.status, index.backfilling) = (IndexStatus::Deleting, false),
             }
         }
-        // An index that is being deleted may have the name of a new one, or another type for its key.
+        // Create no GSI while another is being deleted. The old one may have the same name, or define another type for a key
+        // attribute.
         if table
             .global_indexes
             .iter()

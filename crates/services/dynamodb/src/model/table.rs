@@ -15,11 +15,11 @@ use crate::model::{Filling, Global, TableTaps};
 /// AWS's `TableStatus`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableStatus {
-    /// Its partitions are being made.
+    /// The table's partitions are being created.
     Creating,
-    /// A change is under way.
+    /// A change of the table is in progress.
     Updating,
-    /// It is being removed.
+    /// The table is being deleted.
     Deleting,
     /// The table is available.
     Active,
@@ -28,11 +28,11 @@ pub enum TableStatus {
 /// AWS's `IndexStatus`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IndexStatus {
-    /// Being made or backfilled.
+    /// The index is being created or backfilled.
     Creating,
-    /// A change is under way.
+    /// A change of the index is in progress.
     Updating,
-    /// Being removed.
+    /// The index is being deleted.
     Deleting,
     /// The index is available.
     Active,
@@ -41,12 +41,13 @@ pub enum IndexStatus {
 /// How a GSI that is added to a table is backfilled.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IndexFill {
-    /// The table's partitions send their existing items to the GSI through their outboxes.
+    /// The table's partitions backfill the GSI by sending their existing items as ordinary index updates.
     #[default]
     Logged,
-    /// A job bulk-loads the GSI, or falls back to `Logged`. Until then the GSI's entries stay in the outboxes.
+    /// A background job is to bulk-load the GSI, or to fall back to an ordinary backfill. Until then, the table's partitions keep
+    /// the GSI's updates queued.
     AwaitsSeeds,
-    /// The GSI was bulk-loaded, and lacks only the entries in the outboxes.
+    /// The GSI was bulk-loaded, and lacks only the updates that the table's partitions have queued meanwhile.
     Seeded,
 }
 
@@ -59,9 +60,9 @@ impl IndexFill {
 /// An attribute that a key names, and its type.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttributeDefinition {
-    /// Its name.
+    /// The attribute's name.
     pub name: String,
-    /// Its type.
+    /// The attribute's type.
     pub scalar: ScalarType,
 }
 
@@ -97,35 +98,35 @@ pub enum Projection {
 /// A local secondary index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalIndex {
-    /// Its number in the table.
+    /// The LSI's number within its table.
     pub number: IndexNumber,
-    /// Its name.
+    /// The LSI's name.
     pub name: String,
     /// The table's partition key and another sort key.
     pub keys: Vec<KeyElement>,
-    /// Its projected attributes.
+    /// The attributes that the LSI projects.
     pub projection: Projection,
 }
 
 /// A global secondary index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GlobalIndex {
-    /// Its number in the table.
+    /// The GSI's number within its table.
     pub number: IndexNumber,
-    /// Its name.
+    /// The GSI's name.
     pub name: String,
     /// The key schema: up to four partition key and four sort key attributes.
     pub keys: Vec<KeyElement>,
-    /// Its projected attributes.
+    /// The attributes that the GSI projects.
     pub projection: Projection,
-    /// Its status.
+    /// The GSI's status.
     pub status: IndexStatus,
     /// Whether existing items are still being backfilled.
     pub backfilling: bool,
     /// The backfill method. It matters only while the index is being created in a table that serves.
     #[serde(default, skip_serializing_if = "IndexFill::is_logged")]
     pub fill: IndexFill,
-    /// Its provisioned throughput, its on-demand limits, its warm throughput.
+    /// The GSI's provisioned, maximum on-demand and warm throughput.
     pub throughput: Throughput,
 }
 
@@ -145,11 +146,11 @@ pub struct Throughput {
     pub read: u64,
     /// Provisioned write units; 0 when billing is on demand.
     pub write: u64,
-    /// When it was last raised.
+    /// When the provisioned throughput was last raised.
     pub increased_at: Option<UnixMillis>,
-    /// When it was last lowered.
+    /// When the provisioned throughput was last lowered.
     pub decreased_at: Option<UnixMillis>,
-    /// How often it was lowered on the day of `decreased_at` (UTC).
+    /// How often the provisioned throughput was lowered on the day of `decreased_at` (UTC).
     pub decreases_today: u32,
     /// `OnDemandThroughput.MaxReadRequestUnits`.
     pub on_demand_read_max: Option<u64>,
@@ -173,13 +174,13 @@ pub enum TableClass {
 /// AWS's `TimeToLiveStatus`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TtlStatus {
-    /// Being switched on.
+    /// TTL is being enabled.
     Enabling,
     /// Expired items are deleted.
     Enabled,
     /// TTL is being disabled.
     Disabling,
-    /// Off.
+    /// TTL is disabled.
     Disabled,
 }
 
@@ -188,7 +189,7 @@ pub enum TtlStatus {
 pub struct TimeToLive {
     /// The TTL attribute, which holds a time in Unix seconds.
     pub attribute: String,
-    /// Whether it is on.
+    /// Whether TTL is enabled, or is being switched.
     pub status: TtlStatus,
     /// When TTL was last enabled or disabled.
     pub changed_at: UnixMillis,
@@ -197,17 +198,17 @@ pub struct TimeToLive {
 /// A table. Id in the catalog: its name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TableRecord {
-    /// Its number in this region.
+    /// The table's internal number, unique in this region.
     pub number: TableNumber,
     /// AWS's `TableId`: a UUID.
     pub table_id: String,
-    /// Its status.
+    /// The table's status.
     pub status: TableStatus,
     /// When the table's creation was requested.
     pub created_at: UnixMillis,
     /// Every attribute that a key names.
     pub attributes: Vec<AttributeDefinition>,
-    /// Its key.
+    /// The table's primary key schema.
     pub keys: Vec<KeyElement>,
     /// Its local indexes.
     pub local_indexes: Vec<LocalIndex>,
@@ -215,15 +216,15 @@ pub struct TableRecord {
     pub global_indexes: Vec<GlobalIndex>,
     /// The last number given to an index of this table.
     pub last_index: IndexNumber,
-    /// How it is billed.
+    /// The table's billing mode.
     pub billing: Billing,
     /// When billing last became on demand.
     pub on_demand_since: Option<UnixMillis>,
-    /// Its throughput.
+    /// The table's throughput settings.
     pub throughput: Throughput,
-    /// Its class.
+    /// The table's class.
     pub class: TableClass,
-    /// When its class was last changed.
+    /// When the table's class was last changed.
     #[serde(default)]
     pub class_changed_at: Option<UnixMillis>,
     /// `SSESpecification.Enabled` with its key's ARN, when it was asked for.
@@ -239,19 +240,19 @@ pub struct TableRecord {
     /// How often the resource policy was set or removed; AWS's `RevisionId`.
     #[serde(default)]
     pub resource_policy_revision: u64,
-    /// The regions that may have its KMS key, if it was a replica or is restored from one.
+    /// The regions in which the table's KMS key may exist, if the table was a global table replica or was restored from one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_key_regions: Vec<quorate_base::RegionName>,
     /// The table and the global indexes that have Contributor Insights.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub contributor_insights: Vec<ContributorInsights>,
-    /// Its streams, and the backups that read its changes.
+    /// The consumers of the table's changes: its streams and its backups.
     #[serde(default, skip_serializing_if = "TableTaps::is_unused")]
     pub taps: TableTaps,
     /// The source of the table's initial items, while they are being loaded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filling: Option<Filling>,
-    /// Its replicas in other regions, while it has any.
+    /// The table's global table state, while it has replicas in other regions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub global: Option<Box<Global>>,
 }
@@ -271,7 +272,7 @@ impl TableRecord {
         })
     }
 
-    /// The GSIs that await their bulk load. Their updates stay queued in the partitions' outboxes.
+    /// The GSIs that await their bulk load. The table's partitions keep their updates queued meanwhile.
     pub(crate) fn awaiting_seeds(&self) -> impl Iterator<Item = &GlobalIndex> {
         self.unlogged_indexes()
             .filter(|index| index.fill == IndexFill::AwaitsSeeds)
@@ -289,7 +290,8 @@ impl TableRecord {
         index.map(|index| index.fill = fill).is_some()
     }
 
-    /// A new table of the same shape, without what AWS never copies to a restored table or a replica.
+    /// A new table with the same schema and settings, except those that AWS never copies to a restored table or a global table
+    /// replica.
     pub(crate) fn copy(&self, filling: Filling, now: UnixMillis) -> TableRecord {
         TableRecord {
             table_id: quorate_base::new_uuid(),

@@ -19,11 +19,11 @@ pub struct StreamView {
 /// One stream of a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stream {
-    /// The stream's id as a change consumer, which also encodes its creation time.
+    /// The stream's id within its table, which also encodes its creation time.
     pub tap: TapId,
-    /// The item images that its records contain.
+    /// The item images that the stream's records contain.
     pub view: StreamView,
-    /// When it was switched off.
+    /// When the stream was disabled.
     pub ended_at: Option<UnixMillis>,
 }
 
@@ -36,15 +36,15 @@ pub(crate) struct KinesisDestination {
     pub(crate) stream: Stream,
 }
 
-/// A table's change consumers (taps): its streams and backups. Each change raises the revision, by which partitions detect a
-/// stale update.
+/// The consumers of a table's changes: its streams and backups. Each change to them increments a revision, by which partitions
+/// detect a stale update.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TableTaps {
     revision: u64,
     last: TapId,
     streams: Vec<Stream>,
     backups: BTreeSet<TapId>,
-    /// The change consumer (tap) in `backups` that belongs to the continuous (PITR) backup.
+    /// The id of the continuous (PITR) backup among the table's `backups`.
     recovery: Option<TapId>,
     /// The last Kinesis destination, also after it was disabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -162,7 +162,7 @@ impl TableTaps {
         self.recovery.take_if(|own| *own == tap);
     }
 
-    /// The change consumers (taps) in the form that is sent to partitions.
+    /// The table's streams and backups, in the form that is sent to its partitions.
     pub(crate) fn told(&self) -> Taps {
         let streams = self.all_streams().map(|stream| Tap {
             id: stream.tap,

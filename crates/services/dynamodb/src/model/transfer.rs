@@ -76,11 +76,11 @@ impl Increment {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Import {
     pub(crate) table_name: String,
-    /// The table as the import requested it.
+    /// The table's definition, as the import request gave it.
     pub(crate) table: TableRecord,
     pub(crate) format: Format,
     pub(crate) compression: Compression,
-    /// The objects that its caller may read; none for an administrator.
+    /// The S3 objects that the import's caller may read; none for an administrator, who may read all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) scope: Option<quorate_wire::access::Scope>,
 }

@@ -23,7 +23,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longest wait for one replica's answer to an eventual read.
 const EVENTUAL_TIMEOUT: Duration = Duration::from_millis(500);
-/// How long a leader may work on an answer before the other replicas are asked whether one of them leads in its place.
+/// How long a request waits for the presumed leader before it asks the other replicas whether one of them has become leader.
 const LEADER_DOUBTED_AFTER: Duration = Duration::from_millis(400);
 /// The interval and the timeout for asking other replicas whether a slow leader has been replaced.
 const LEADER_DOUBTED_EVERY: Duration = Duration::from_millis(150);
@@ -69,7 +69,7 @@ pub struct PartitionCalls {
     pub(super) eventual: Eventual,
 }
 
-/// A hash position of a table or of one of its global indexes. Stays right when partitions split.
+/// A hash position in a table or in one of its GSIs. Unlike a partition number, it stays a valid address when partitions split.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Position {
     pub(crate) table: String,
@@ -120,7 +120,7 @@ impl PartitionCalls {
         self.routes.table(name)
     }
 
-    /// The table of that name, as long as it is the one with that number.
+    /// The routes of the table with this name. Fails if the name belongs to a recreated table with another number.
     pub(crate) fn numbered(
         &self,
         name: &str,
@@ -202,7 +202,8 @@ impl PartitionCalls {
                         route.doubt(at);
                         return Err(RouteError::Moved);
                     }
-                    // These index entries were routed before a split, so their sender must partition them again.
+                    // Every replica says that the keys are elsewhere. These GSI updates were grouped before the index partition
+                    // split, so their sender must regroup them.
                     Ok(Err(Refusal::Elsewhere))
                         if matches!(op, Op::Index { .. }) && elsewhere >= route.replicas.len() =>
                     {
@@ -320,7 +321,7 @@ impl PartitionCalls {
         }
     }
 
-    /// The replica that says that it leads, of all but the one at `but`.
+    /// The replica that claims to be the leader. The replica at index `but` is not asked.
     async fn leader_among(&self, route: &PartitionRoute, but: Option<usize>) -> Option<NodeId> {
         let question = Question {
             partition: route.number,

@@ -27,7 +27,8 @@ pub enum EventualReads {
     Near,
     /// The leader, as long as it answers.
     Leader,
-    /// The leader, and for a GSI only after it has caught up with its table. Test suites for DynamoDB Local rely on that.
+    /// Read from the leader, and from a GSI only after it has caught up with its table. Test suites for DynamoDB Local rely on
+    /// that.
     Fresh,
 }
 
@@ -51,7 +52,7 @@ impl From<EventualReads> for Eventual {
 }
 
 impl PartitionCalls {
-    /// Has eventual reads ask these replicas first. The others are asked when those do not answer.
+    /// Sets which replicas eventually consistent reads try first. The others are tried when those do not answer.
     #[must_use]
     pub fn reading_from(mut self, reads: EventualReads) -> PartitionCalls {
         self.eventual = reads.into();
@@ -84,7 +85,7 @@ impl PartitionCalls {
         }
     }
 
-    /// Records a transaction's write, so that later reads find it.
+    /// Records a transaction's write as recent, so that eventually consistent reads of it go to the leader for a while.
     pub(crate) fn note_written(&self, to: &Position, answer: &WriteAnswer) {
         if let Ok(Some(table)) = self.table(&to.table)
             && let Some(route) = table.at(to.index, to.position)

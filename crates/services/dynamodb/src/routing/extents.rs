@@ -8,8 +8,8 @@ use crate::model::TableRecord;
 use crate::routing::{Destination, PartitionCalls, RouteError};
 
 impl PartitionCalls {
-    /// Ensures that every partition knows the table's change consumers, and returns each change log's extent. With `seal_ms`,
-    /// each partition advances its clock to the present, and at least to that time.
+    /// Sends every partition the table's list of streams and backups, and returns each partition's hash range and change log
+    /// metadata. With `seal_ms`, each partition advances its clock to the present, and at least to that time.
     ///
     /// Each partition reports the end of its own hash range, so a split leaves none out. A partition comes before those that were
     /// split off it.

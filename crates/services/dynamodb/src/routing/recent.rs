@@ -16,20 +16,20 @@ const RECENT_FOR: Duration = Duration::from_millis(200);
 /// The number of slots in the hash table of recent writes, which takes 32 KiB.
 const SLOTS: usize = 4096;
 
-/// The data that a recent write has touched.
+/// Identifies the data that a recent write has touched, so that reads of it can be sent to the leader.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Mark {
     /// The items at one hash position.
     Position(PartitionNumber, u64),
-    /// Anything in the partition.
+    /// Any item in the partition.
     Partition(PartitionNumber),
-    /// The partition's rows in its GSIs.
+    /// The GSI rows that derive from the partition's items.
     Indexes(PartitionNumber),
 }
 
 impl Mark {
     fn slot(self) -> usize {
-        // Odd multipliers spread numbers that follow each other; hash positions are spread already.
+        // An odd multiplier that hashes consecutive partition numbers apart. Hash positions need no such mixing.
         const NUMBERS: u64 = 0x9E37_79B9_7F4A_7C15;
         let mixed = match self {
             Mark::Position(partition, position) => position ^ partition.0.wrapping_mul(NUMBERS),

@@ -20,18 +20,18 @@ const READS_IN_A_ROW: usize = 16;
 pub struct Target {
     /// The node.
     pub node: NodeId,
-    /// Its address.
+    /// The node's RPC address.
     pub address: SocketAddr,
 }
 
 /// A partition and what is known of its replicas.
 #[derive(Debug)]
 pub struct PartitionRoute {
-    /// Its number.
+    /// The partition's number.
     pub number: PartitionNumber,
     /// The partition's hash range.
     pub range: HashRange,
-    /// Its replicas that are registered.
+    /// The partition's replicas whose nodes have registered an address.
     pub replicas: Vec<Target>,
     /// The index of the replica that is believed to lead.
     leader: AtomicUsize,
@@ -53,7 +53,7 @@ impl PartitionRoute {
         }
     }
 
-    /// Moves the presumed leader on to the replica after `asked`.
+    /// After the replica at index `asked` failed as the leader, presumes that the next replica leads.
     pub fn doubt(&self, asked: usize) {
         // Advance only if no other caller has changed the cached leader meanwhile.
         let next = (asked + 1) % self.replicas.len().max(1);

@@ -8,16 +8,16 @@ use std::collections::BTreeMap;
 use crate::model::IndexNumber;
 use crate::throttle::{Draw, Drawn, Limit, Side, UNIT};
 
-/// The longest backoff given to a gateway, which bounds how long a raised limit takes to apply.
+/// The longest backoff that a token bucket gives a throttled gateway. It bounds how long a raised throughput limit takes to apply.
 const WAIT_MAX_MS: u64 = 250;
 
 /// A token bucket of capacity units, whose balance can be negative.
 #[derive(Debug, Clone)]
 pub(crate) struct Bucket {
     limit: Limit,
-    /// Thousandths of units. Below zero when requests cost more than the bucket held.
+    /// The token bucket's balance, in thousandths of a capacity unit. Negative when requests cost more than the bucket held.
     level: i64,
-    /// When the level was last updated.
+    /// When the token bucket's balance was last updated.
     at_ms: u64,
 }
 
@@ -31,7 +31,8 @@ impl Bucket {
         }
     }
 
-    /// Charges the gateway's debt, then grants the available units, up to `want`.
+    /// Deducts what a gateway has used beyond its last grant, then grants it the available capacity units, up to the requested
+    /// amount.
     pub(crate) fn draw(&mut self, draw: Draw, now_ms: u64) -> Drawn {
         self.bring_forward(now_ms);
         // After a change of limit, the bucket refills at the new rate, and keeps its saved units up to the new capacity.
@@ -155,7 +156,8 @@ mod tests {
     }
 
     proptest! {
-        /// The rate limit holds over every sequence of requests, whatever their senders and debts.
+        /// The token bucket's rate limit holds over every sequence of requests, whichever gateways send them and whatever they have
+        /// overspent.
         #[test]
         fn no_run_of_draws_gets_more_than_burst_and_rate(
             rate in 1_u64..5_000,

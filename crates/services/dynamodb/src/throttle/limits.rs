@@ -12,8 +12,8 @@ use crate::model::{IndexNumber, TableNumber};
 use crate::routing::{PartitionCalls, Position};
 use crate::throttle::{Draw, Drawn, Limit, Side, UNIT};
 
-/// A gateway's request to the token bucket asks for 1/N of a second's capacity. It is small, because the capacity that an idle
-/// gateway holds is lost to the others.
+/// A gateway asks the token bucket for 1/N of a second's capacity at a time. The share is small, because capacity that an idle
+/// gateway holds is lost to the other gateways.
 const DRAWS_A_SECOND: u64 = 4;
 /// Longest wait for the bucket's answer.
 const DRAW_TIMEOUT: Duration = Duration::from_millis(300);
@@ -28,7 +28,7 @@ pub(crate) struct Key {
     pub(crate) side: Side,
 }
 
-/// A gateway's drawn capacity in one region.
+/// The throughput capacity that a gateway has obtained from the tables' token buckets in one region, and not yet used.
 #[derive(Default)]
 pub struct Limits {
     accounts: Mutex<HashMap<Key, Arc<Account>>>,
@@ -43,7 +43,7 @@ struct Account {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Thousandths of units; below zero when requests cost more than was drawn.
+    /// The gateway's unused capacity, in thousandths of a unit. Negative when requests cost more than the token bucket granted.
     left: i64,
     /// After the token bucket refused capacity: the limit that applied, and the earliest time to retry under that limit.
     refused: Option<(Limit, Instant)>,
@@ -135,7 +135,7 @@ impl Account {
 
 /// Requests capacity from the table's token bucket. If that does not answer, the whole request is granted.
 async fn ask(calls: &PartitionCalls, table: &str, key: Key, draw: Draw) -> Drawn {
-    // Hash position 0 always belongs to the first partition, even after a split.
+    // The table's first partition keeps its token buckets. Hash position 0 always belongs to that partition, even after a split.
     let to = Position {
         table: table.to_owned(),
         index: IndexNumber::TABLE,

@@ -6,7 +6,7 @@ use crate::agent::host::AgentHost;
 use crate::events;
 use crate::model::{Cache, Member, MemberNumber, Shard, ShardNumber};
 
-/// Which member of which cache.
+/// Identifies one cache node: its cache, its shard and its number in the shard.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct MemberId {
     pub(crate) resource_id: String,
@@ -21,7 +21,7 @@ pub fn member_folder(resource_id: &str, shard: ShardNumber, member: MemberNumber
 }
 
 impl MemberId {
-    /// The name of its folder.
+    /// The name of the cache node's data folder.
     pub(crate) fn folder(&self) -> String {
         member_folder(&self.resource_id, self.shard, self.member)
     }
@@ -51,7 +51,7 @@ impl MemberId {
 }
 
 impl AgentHost {
-    /// The members that are placed here.
+    /// The cache nodes that the catalog assigns to this host.
     pub(crate) fn placed(&self) -> Result<Vec<MemberId>, CatalogError> {
         let mut placed = Vec::new();
         for cache in self.catalog.view().table::<Cache>()?.iter() {
@@ -70,7 +70,7 @@ impl AgentHost {
         Ok(placed)
     }
 
-    /// The cache of a member, as the local catalog view has it, while the member is placed here.
+    /// The record of a cache node's cache, from the local catalog view. None unless the node is assigned to this host.
     pub(crate) fn cache_of(&self, id: &MemberId) -> Result<Option<Stored<Cache>>, CatalogError> {
         Ok(self
             .catalog
@@ -79,7 +79,7 @@ impl AgentHost {
             .pop())
     }
 
-    /// Whether the record places the member here.
+    /// Whether the cache's record assigns this cache node to this host.
     pub(crate) fn has(&self, cache: &Cache, id: &MemberId) -> bool {
         let member = id.in_cache(cache).map(|(_, member)| member);
         cache.resource_id == id.resource_id

@@ -23,22 +23,23 @@ use crate::model::{Cache, Order, Shard, SlotRange, Status};
 
 /// The timeout for a lossless failover once the engine has the command. The engine itself aborts after five seconds.
 const PROMOTION_MAX: Duration = Duration::from_secs(6);
-/// How long the record requests a lossless failover before it is abandoned.
+/// How long a requested lossless failover may stay pending before it is abandoned.
 const COORDINATED_MAX_MS: u64 = 20_000;
 /// How long a cluster's failover election may take to begin: engines check for one every 100 ms.
 const VOTE_MAX: Duration = Duration::from_secs(1);
 const VOTE_POLL_EVERY: Duration = Duration::from_millis(20);
-/// The most attempts at a user's failover. An engine aborts one if its primary is slow to pause writes.
+/// The most attempts at a user's `TestFailover`. The Redis server aborts an attempt if its primary is slow to pause writes.
 const TEST_FAILOVER_TRIES_MAX: u32 = 5;
 
-/// The cluster state that a member's driver keeps while its engine runs.
+/// The Redis Cluster state that a cache node's reconcile loop keeps while its server runs.
 #[derive(Default)]
 pub(crate) struct ClusterNotes {
-    /// Since when the member's engine has known all members of the cluster.
+    /// Since when this cache node's server has known all nodes of its Redis Cluster.
     known_since: Option<Instant>,
-    /// When its engine was last told to lead.
+    /// When this cache node's server was last sent a command to become primary.
     promoted_at: Option<Instant>,
-    /// How often the engine was sent a user's failover command, after the request was removed from the catalog record.
+    /// The number of attempts at a user's `TestFailover`, since this node took the request from the catalog record; none without
+    /// one.
     test_failover_tries: Option<u32>,
     /// Whether the cluster has served clients at least once.
     formed: bool,
@@ -52,18 +53,18 @@ pub(crate) struct ClusterNotes {
 
 /// The result of one reconcile pass over the cluster.
 pub(crate) enum Reconciled {
-    /// The pass executed a reconfiguration step.
+    /// The reconcile pass has executed a step that reconfigures the Redis Cluster.
     Busy,
-    /// The engine is still joining the cluster in its role.
+    /// The server does not have its assigned role in the Redis Cluster yet.
     Joins,
-    /// The engine has its role in the cluster.
+    /// The server has its assigned role, primary or replica, in the Redis Cluster.
     Formed,
 }
 
 /// How a replica got the cluster's highest configuration epoch.
 #[derive(Debug, PartialEq, Eq)]
 enum Raised {
-    /// The other primaries elected it, so it leads already.
+    /// The other shards' primaries elected the replica, so it is primary already.
     WonVote,
     /// The replica raised its epoch by itself, without a vote. It still has to take over.
     ToTakeOver,
@@ -127,7 +128,8 @@ impl Member {
         if notes.formed || (is_formed(&facts) && served) {
             notes.formed = true;
             self.end_late_change(cache, shard).await?;
-            // Check only the role: a replica whose primary is gone may know no owner of its slots, yet may have to take over.
+            // Check only whether the server has its assigned role, not whether it knows all slots' owners. A replica whose primary
+            // is gone may know no owner of its slots, yet may have to take over.
             return Ok(if has_its_role(&facts) {
                 Reconciled::Formed
             } else {
@@ -180,7 +182,8 @@ impl Member {
             ClusterStep::SetEpoch(epoch) => client.set_config_epoch(epoch).await?,
             ClusterStep::Meet(at) => client.meet(at, bus_port(at.port())).await?,
             ClusterStep::Forget(node) => {
-                // Gossip can be ahead of the record, and engines shut a forgotten member out for a minute.
+                // Forget a node only if the cached catalog record is current. Gossip may know a new node first, and `CLUSTER
+                // FORGET` would ban it for a minute.
                 if self.has_newest_topology(cache).await? {
                     client.forget(&node).await?;
                 }
@@ -233,8 +236,8 @@ impl Member {
         self.host.change(cache, None, change).await
     }
 
-    /// Whether the newest catalog record still designates this replica to take its shard over. A host that was cut off gets the
-    /// cluster's gossip before the catalog's update.
+    /// Whether the newest catalog record still designates this replica to become its shard's primary. A host that was cut off gets
+    /// the cluster's gossip before the catalog's update.
     async fn is_named(&self, cache: &Stored<Cache>) -> Result<bool, CatalogError> {
         let newest = self.host.catalog.read::<Cache>(&cache.id).await?;
         let shards = newest.as_ref().map(|read| &read.record.topology.shards);
@@ -256,8 +259,8 @@ impl Member {
         let before = client.cluster_epoch().await?;
         client.promote(Promotion::Vote).await?;
         let since = Instant::now();
-        // This wait may time out: after a recent vote the engine delays the next by seconds, but that earlier vote raised the
-        // epoch too.
+        // Wait for the failover election to raise the cluster's epoch. A timeout is harmless: Redis delays an election only after a
+        // recent one, which raised the epoch too.
         while client.cluster_epoch().await? <= before && since.elapsed() < VOTE_MAX {
             tokio::time::sleep(VOTE_POLL_EVERY).await;
         }
@@ -273,7 +276,8 @@ impl Member {
         )))
     }
 
-    /// Promotes the local engine. The member that removes a user's failover order from the record executes it.
+    /// Promotes the local server to primary. If a user `ordered` the failover, first claims that request by removing it from the
+    /// catalog record.
     async fn promote(
         &mut self,
         cache: &Stored<Cache>,
@@ -297,7 +301,7 @@ impl Member {
         }
     }
 
-    /// Whether to send the engine a user's failover command. After too many attempts, gives up and emits an event.
+    /// Whether to send the server the command for a user's `TestFailover`. After too many attempts, gives up and emits an event.
     async fn begins_test_failover(&mut self, cache: &Stored<Cache>) -> Result<bool, StepError> {
         let tries = self.cluster.test_failover_tries;
         if tries.is_none() && !self.take_order(cache).await? {

@@ -17,7 +17,8 @@ use crate::agent::member::Member;
 use crate::model::Cache;
 
 const CONNECT_MAX: Duration = Duration::from_millis(200);
-/// After the connection closes, the agent polls at this interval for a while: the replica may notice a little later.
+/// After its connection to the primary closes, a replica's agent polls at this interval for a while. The replica's server may
+/// notice the loss a little later.
 const ALERT_EVERY: Duration = Duration::from_millis(10);
 const ALERT_FOR: Duration = Duration::from_millis(500);
 
@@ -31,7 +32,7 @@ pub(crate) struct Vigil {
 }
 
 impl Vigil {
-    /// Updates the watch from the engine's replication status.
+    /// Updates the detector of the primary's death from the replica's replication status.
     pub(crate) async fn poll(&mut self, replica: Option<&ReplicaInfo>) {
         let Some((primary, linked)) = replica.and_then(|r| Some((r.primary?, r.linked))) else {
             *self = Vigil::default();
@@ -41,7 +42,8 @@ impl Vigil {
         let may_be_dead = !linked && (self.primary_dead || self.is_alert());
         self.primary_dead = may_be_dead && refuses(primary).await;
         if linked && self.line.is_none() && !self.is_alert() {
-            // Without this connection, a dead primary is detected by timeout, like a silent one.
+            // If connecting fails, the primary's death is not noticed at once. It is then detected by timeout, like a primary that
+            // hangs.
             let line = timeout(CONNECT_MAX, TcpStream::connect(primary)).await;
             self.line = line.ok().and_then(Result::ok).map(|line| (primary, line));
         }
@@ -67,8 +69,8 @@ impl Vigil {
 }
 
 impl Member {
-    /// Waits briefly until the successor of a dead primary has become primary. Until then it refuses replicas, which retry only a
-    /// second later.
+    /// Waits briefly until a dead primary's designated successor has been promoted. Until then the successor refuses replicas,
+    /// which would retry only a second later.
     pub(crate) async fn await_successor(
         &self,
         cache: &Cache,

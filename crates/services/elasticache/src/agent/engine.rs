@@ -38,46 +38,48 @@ pub(crate) enum Server {
 /// A running engine, with its applied configuration and last observed state.
 pub(crate) struct Engine {
     pub(crate) server: Server,
-    /// Where clients reach it.
+    /// The address at which clients reach the cache server.
     pub(crate) listen: SocketAddr,
     /// The proxy (front) that listens on the client address instead of the engine, if any.
     pub(crate) front: Option<OpenFront>,
     /// Whether the engine connects to other members with TLS.
     pub(crate) tls: RedisTls,
-    /// The durability that it was started with.
+    /// The durability setting that the cache server was started with.
     pub(crate) durable: Option<Durability>,
     pub(crate) sync: SyncNotes,
     pub(crate) memory: MemoryNotes,
     pub(crate) started: u32,
-    /// The directives that it was started with, and those that it was last given.
+    /// The configuration directives that the cache server was started with, and those that it was last given.
     pub(crate) started_with: Vec<Directive>,
     pub(crate) directives: Vec<Directive>,
     /// The accounts that may log in; Memcached has none.
     pub(crate) accounts: Option<Accounts>,
     /// The engine's INFO from the last poll.
     pub(crate) info: Option<ServerInfo>,
-    /// The primary that it follows, as far as its agent knows: none when it leads.
+    /// The primary from which the server replicates, as far as its agent knows; none if the server is a primary.
     pub(crate) role: Option<SocketAddr>,
-    /// When something other than the agent last changed its role, and the record's epoch at that time.
+    /// When the server's replication role was last changed from outside, as by a Sentinel, and the shard's failover epoch at that
+    /// time.
     pub(crate) moved: Option<(Instant, Epoch)>,
-    /// When it last answered a status query.
+    /// When the cache server last answered a status query.
     pub(crate) answered: Option<Instant>,
-    /// When it was started.
+    /// When the cache server was started.
     pub(crate) since: Instant,
-    /// Parameters that it runs without, as it refuses them, each with its error message.
+    /// The parameters that the cache server refused and runs without, each with its error message.
     pub(crate) refused: BTreeMap<String, String>,
     /// Whether the engine has every write that it ever acknowledged.
     pub(crate) is_whole: bool,
-    /// Whether Sentinels may promote it.
+    /// Whether Sentinels may promote this server to primary.
     pub(crate) promotable: bool,
-    /// The value of `promotable` that the engine was last given, and passes on to the Sentinels.
+    /// Whether the server was last configured as promotable, through the `replica-priority` that Sentinels read.
     pub(crate) told_promotable: bool,
-    /// The newest epoch whose writes the engine has: the cluster's epoch in cluster mode, and otherwise the shard record's.
+    /// The newest failover epoch whose writes the server has. It is Redis Cluster's epoch in cluster mode, and otherwise the
+    /// shard's epoch in the catalog.
     pub(crate) has_epoch: u64,
 }
 
 impl Engine {
-    /// Records a Redis engine's INFO. `is_primary`: the record names it as primary.
+    /// Records a Redis server's `INFO`. `is_primary` says whether the catalog names this server as its shard's primary.
     pub(crate) fn note_info(&mut self, info: ServerInfo, epoch: Epoch, is_primary: bool) {
         let follows = info.replica.as_ref().and_then(|replica| replica.primary);
         self.promotable = may_be_promoted(self.promotable, self.role.is_none(), &info);

@@ -18,13 +18,13 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// How long an engine must run to count as started.
 const STARTED_AFTER: Duration = Duration::from_secs(10);
-/// How long all attempts must fail before users are notified, so that a briefly full disk causes no event.
+/// How long a cache server must keep failing to start before users are notified, so that a briefly full disk causes no event.
 const TOLD_AFTER: Duration = Duration::from_secs(5);
 /// The limits on the lines and characters quoted from an engine's log.
 const LINES_MAX: usize = 3;
 const CHARACTERS_MAX: usize = 400;
 
-/// The inputs of an engine's start that users can change.
+/// The settings that a cache server was started with, limited to those that users can change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Given {
     directives: Vec<Directive>,

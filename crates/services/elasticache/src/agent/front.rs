@@ -20,7 +20,7 @@ use crate::agent::serverless::Settling;
 use crate::decide::endpoints::main_endpoint_id;
 use crate::model::{Cache, CacheKind, Durability, Transit};
 
-/// A member's running front proxy, and the settings that its policy was built from.
+/// The running proxy in front of a cache node's server, and the settings that it was configured from.
 pub(crate) struct OpenFront {
     pub(crate) front: Front,
     pub(crate) terms: Terms,
@@ -68,7 +68,7 @@ impl Member {
         Ok(())
     }
 
-    /// Reconciles how a running engine listens and connects with the record.
+    /// Brings a running cache server's TLS mode and its proxy on the client port in line with the catalog record.
     pub(crate) async fn reconcile_listeners(
         &mut self,
         cache: &Stored<Cache>,

@@ -16,7 +16,7 @@ use crate::model::{Cache, Coordinated, Sentinel, Shard};
 
 /// The timeout for the Sentinels to stop monitoring. There is no automatic failover meanwhile, so this phase must be bounded.
 const RELEASE_MAX_MS: u64 = 10_000;
-/// How long a primary holds writes back until its replica has everything.
+/// The timeout for a planned switchover, during which the primary pauses writes until its replica has caught up.
 const HAND_OVER_MAX: Duration = Duration::from_secs(5);
 const POLL_EVERY: Duration = Duration::from_millis(20);
 
@@ -80,7 +80,8 @@ impl Member {
                 Err(e) => why = e,
             }
             if !begun {
-                // The primary may not consider a replica online yet, although the replica's link is up.
+                // Errors are retried: the primary may not consider the replica online yet, although the replica reports its link as
+                // up.
                 match client.hand_over(to, HAND_OVER_MAX).await {
                     Ok(()) => begun = true,
                     Err(e) => why = e.to_string(),
@@ -88,7 +89,8 @@ impl Member {
             }
             tokio::time::sleep(POLL_EVERY).await;
         }
-        // Abort the failover. An engine that has already given up returns an error, which is harmless: `to` has no clients yet.
+        // Abort the failover to the replica. If the server has already given up, it returns an error. That is harmless, since the
+        // replica has no clients yet.
         if let Err(e) = client.end_hand_over().await {
             tracing::debug!(error = %e, "the hand-over was no longer in progress");
         }

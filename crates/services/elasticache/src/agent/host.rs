@@ -43,21 +43,21 @@ const UNBROKEN: &str = "no holder of the lock panics";
 /// The agent's configuration.
 #[derive(Debug, Clone)]
 pub struct AgentConfig {
-    /// The node.
+    /// The id of the node on which the agent runs.
     pub node: NodeId,
-    /// Where engines listen.
+    /// The IP address on which cache servers listen.
     pub engine_ip: IpAddr,
     /// The address on which clients reach endpoints.
     pub endpoint_address: IpAddr,
     /// The addresses and host names of the gateways' endpoints, which go into the engines' TLS certificates.
     pub endpoint_names: Vec<String>,
-    /// The folder of this node's members.
+    /// The folder that holds the data of this host's cache nodes.
     pub folder: PathBuf,
     /// Whether this node runs its zone's Sentinels.
     pub sentinels: bool,
 }
 
-/// The programs found on the host.
+/// The Redis, Valkey and Memcached installations found on the host.
 #[derive(Debug, Clone, Default)]
 pub struct Installs {
     /// Redis and Valkey.
@@ -66,15 +66,15 @@ pub struct Installs {
     pub memcached: Vec<MemcachedInstall>,
 }
 
-/// The agent's shared dependencies.
+/// The state and the clients that all cache nodes on one host share.
 pub struct AgentHost {
     pub(crate) config: AgentConfig,
     pub(crate) catalog: Catalog,
     pub(crate) lease: Lease,
     pub(crate) account: EngineAccount,
-    /// Where snapshots go and come from; none where none is configured.
+    /// The object storage for cache snapshots; none if it is not configured.
     pub(crate) archive: Option<Archive>,
-    /// The RPC client for probing other nodes' liveness. Without it an unresponsive engine counts as gone.
+    /// The RPC client for probing other hosts' liveness. Without it, an unresponsive cache server counts as dead rather than busy.
     pub(crate) caller: Option<Arc<Caller>>,
     /// The access keys that sign IAM tokens. Without them no token is valid.
     pub(crate) login_check: LoginCheck,
@@ -87,7 +87,7 @@ pub struct AgentHost {
     elected: Mutex<BTreeMap<String, (SocketAddr, Watched)>>,
     /// Notified when a local Sentinel names another primary, or finds one down or back up.
     pub(crate) turns: watch::Sender<()>,
-    /// When a replica of this zone was last fenced.
+    /// When a replica in this zone was last paused, to keep it from acknowledging writes of a primary that Sentinels are replacing.
     pub(crate) fenced_at: watch::Sender<Option<std::time::Instant>>,
     disk_timeline: AtomicU64,
 }
@@ -122,7 +122,8 @@ impl AgentHost {
         }
     }
 
-    /// Sets the timeline of the node's disk, before the agent runs. Data from another timeline may lack acknowledged writes.
+    /// Sets the disk's timeline, a number that changes when the disk is rolled back. Data from another timeline may lack
+    /// acknowledged writes. Call it before the agent runs.
     pub fn set_disk_timeline(&self, timeline: u64) {
         self.disk_timeline.store(timeline, Ordering::Relaxed);
     }
@@ -137,7 +138,7 @@ impl AgentHost {
         AgentHost { recorder, ..self }
     }
 
-    /// Sets the archive: without one, snapshots fail and say so.
+    /// Sets the object storage for snapshots. Without it, snapshots fail with an error that says so.
     #[must_use]
     pub fn with_archive(self, archive: Option<Archive>) -> AgentHost {
         AgentHost { archive, ..self }
@@ -256,8 +257,8 @@ impl AgentHost {
         })
     }
 
-    /// A free port that no stopped local member owns, because that member's cluster would mistake another engine there for it. In
-    /// cluster mode the bus port is free too.
+    /// A free port for a new cache server. The ports of stopped local cache nodes are skipped, because their peers would mistake
+    /// the new server for them. In cluster mode the bus port is free too.
     pub(crate) fn free_port(&self, cluster_mode: bool) -> Result<u16, StepError> {
         let ip = self.config.engine_ip;
         let mut taken = BTreeSet::new();

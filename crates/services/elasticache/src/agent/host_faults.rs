@@ -15,10 +15,11 @@ use crate::decide::withdrawal::{ReplicaCounts, Withdrawal, decide_withdrawal};
 use crate::events;
 use crate::model::{Cache, EngineState, Shard};
 
-/// A replica that answers again needs this time to catch up, and its agent to report that.
+/// The time that a replica needs to catch up after it responds again, and its agent to report that.
 const CATCH_UP: Duration = Duration::from_secs(5);
 
-/// The longest that an unhealthy (withdrawn) node keeps an engine frozen. No failover waits longer for a silent member.
+/// The longest that a host which has declared itself unhealthy keeps a cache server frozen. No failover waits longer for an
+/// unresponsive server.
 const FROZEN_MAX: Duration = Duration::from_millis(BUSY_MAX_MS as u64);
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
@@ -40,8 +41,8 @@ impl Member {
             .write(&self.root)?)
     }
 
-    /// Keeps the engine down while its node has withdrawn as unhealthy, if its shard can fail over. True if the caller must take no
-    /// other step for this member.
+    /// Keeps the cache server down while its host has declared itself unhealthy, if the shard can fail over. True if the caller
+    /// must take no other step for this cache node.
     ///
     /// Sentinels and clusters detect failures by pings, which an unhealthy host still answers.
     pub(super) async fn stays_down(&mut self, cache: &Cache, shard: &Shard) -> bool {
@@ -67,8 +68,8 @@ impl Member {
         true
     }
 
-    /// Decides whether an unhealthy (withdrawn) node kills, freezes or keeps this engine. Only a primary without an append-only
-    /// file is spared.
+    /// Decides whether a host that has declared itself unhealthy kills, freezes or keeps this cache server. Only a primary without
+    /// an append-only file is spared.
     async fn withdrawal(&mut self, shard: &Shard) -> Withdrawal {
         let in_memory = self
             .engine
@@ -98,7 +99,8 @@ impl Member {
         withdrawal
     }
 
-    /// Freezes the engine, and thaws it when its node returns. False if the node has not returned within `FROZEN_MAX`.
+    /// Freezes the cache server's process, and thaws it when its host is healthy again. False if that takes longer than
+    /// `FROZEN_MAX`.
     async fn freeze_until_return(&self) -> bool {
         let Some(engine) = &self.engine else {
             return false;
@@ -109,8 +111,8 @@ impl Member {
             if !self.host.lease.is_withdrawn() {
                 return engine.process().set_lease(None);
             }
-            // The engine's supervisor process (guard) freezes an engine whose lease has lapsed. It kills it 5 s later, unless the
-            // deadline moves.
+            // Freeze the server by expiring its lease: its supervisor process then suspends it. The supervisor would kill it 5 s
+            // after the deadline, so keep moving the deadline.
             engine
                 .process()
                 .set_lease(Some(Deadline::after(Duration::ZERO)));

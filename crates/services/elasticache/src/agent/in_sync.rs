@@ -24,7 +24,7 @@ use crate::events;
 use crate::model::{Cache, Durability, MemberNumber, Shard};
 use crate::offerings::Directive;
 
-/// How long a replica may hold writes up while it joins.
+/// How long a replica may delay the primary's writes while it is being added to the in-sync replicas.
 const JOIN_MAX: Duration = Duration::from_secs(1);
 
 type Replicas = BTreeSet<MemberNumber>;
@@ -34,7 +34,7 @@ type Replicas = BTreeSet<MemberNumber>;
 pub(crate) struct SyncNotes {
     /// On a primary: the epoch and the in-sync replicas that it last wrote to the catalog.
     recorded: Option<(Epoch, Replicas)>,
-    /// The primary's count of full resyncs when the replicas' append-only files were last checked.
+    /// The primary's count of full resyncs when its replicas' append-only files were last checked for completeness.
     full_copies: u64,
     /// On a replica: the epoch and the primary's address that were last given to its front proxy.
     follows: Option<(Epoch, SocketAddr)>,
@@ -150,8 +150,8 @@ impl Member {
         if is_checked && recorded.as_ref() == Some(&fit) {
             return Ok(());
         }
-        // First remove replicas from the in-sync record. That write also fences any write still in flight from before this agent
-        // restarted.
+        // Remove lagging replicas from the catalog's in-sync set before adding any. This catalog write also invalidates any that is
+        // still in flight from before this agent restarted.
         let kept = &fit & recorded.as_ref().unwrap_or(&shard.in_sync.replicas);
         if recorded.as_ref() != Some(&kept) && !self.record_in_sync(cache, shard, &kept).await? {
             return Ok(());
@@ -202,7 +202,7 @@ impl Member {
         shard: &Shard,
         replicas: &Replicas,
     ) -> Result<bool, StepError> {
-        // Whatever comes of this write, the next poll writes again unless it is known to have succeeded.
+        // Clear the cached in-sync set first. Unless the catalog write below is known to succeed, the next poll then repeats it.
         if let Some(engine) = &mut self.engine {
             engine.sync.recorded = None;
         }

@@ -24,7 +24,7 @@ const CLIENTS_MAX: usize = 256;
 /// A SLOWLOG entry: id, time, duration in microseconds, command arguments, and the client's address and name.
 type SlowEntry = (u64, u64, u64, Vec<Vec<u8>>, String, String);
 
-/// One log of one member.
+/// The engine log or the slow log of one cache node.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct CacheLog {
     cache: String,
@@ -59,12 +59,12 @@ impl CacheLog {
         Ok(all)
     }
 
-    /// An id that is unique among all logs of its node, and never reused.
+    /// The log's id, which is unique among all logs on its host, and never reused.
     pub fn id(&self) -> String {
         format!("{}/{}", self.folder, self.log_type)
     }
 
-    /// The name of its stream in CloudWatch Logs.
+    /// The name of the log's stream in CloudWatch Logs.
     pub fn stream(&self) -> String {
         format!("elasticache/{}/{NODE_ID}/{}", self.name, self.log_type)
     }

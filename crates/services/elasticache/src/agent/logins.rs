@@ -18,7 +18,7 @@ use crate::model::{Auth, Cache, Tag, TokenHash, User};
 /// As at AWS, a connection ends this long after its last login with an IAM token.
 const IAM_LOGIN_LASTS: Duration = Duration::from_secs(12 * 3_600);
 
-/// The logins of a cache that its engines cannot check.
+/// The logins to a cache that Redis cannot check itself, so that a proxy checks them: IAM tokens and optional AUTH tokens.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct FrontLogins {
     /// The names of users that log in by IAM.
@@ -86,8 +86,8 @@ impl FrontLogins {
             if !is_valid {
                 tracing::info!(cache = %id[0], %user, has_tls, ?checked, "a token was refused");
             }
-            // An IAM user's password is never passed to the engine unchanged, so knowing the internal password does not allow a
-            // login.
+            // Never pass an IAM user's password to the server unchanged. Otherwise a client that knew the user's internal password
+            // could log in without an IAM token.
             Some(Login {
                 user: user.clone(),
                 password: if is_valid {
@@ -126,7 +126,7 @@ fn connect<R>(
     }
 }
 
-/// The password under which engines know a user that logs in by IAM.
+/// The internal password with which the proxy logs an IAM-authenticated user in to the Redis server.
 pub(crate) fn iam_password(inner_password: &str, user: &str) -> String {
     digest(format!("iam user {user} of {inner_password}").as_bytes())
 }

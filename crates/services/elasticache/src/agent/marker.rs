@@ -16,9 +16,9 @@ const VERSION: u32 = 1;
 pub(crate) struct Marker {
     format: String,
     version: u32,
-    /// The member's `incarnation`.
+    /// The cache node's incarnation, a counter that rises each time the node is rebuilt without its data.
     pub(crate) incarnation: u32,
-    /// Where its engine listens.
+    /// The port on which the cache node's server listens.
     pub(crate) port: u16,
     /// Whether the engine last shut down cleanly, and so persisted all its data.
     #[serde(default)]
@@ -26,7 +26,8 @@ pub(crate) struct Marker {
     /// In cluster mode: the newest cluster epoch whose writes the engine had when it stopped.
     #[serde(default)]
     pub(crate) has_epoch: u64,
-    /// The disk timeline for which `is_whole` holds. The timeline changes when the disk is rolled back.
+    /// The disk's timeline when the data was marked as complete (`is_whole`). The timeline changes when the disk is rolled back,
+    /// which voids that mark.
     #[serde(default)]
     pub(crate) disk_timeline: u64,
 }
@@ -51,7 +52,8 @@ impl Marker {
         }
     }
 
-    /// This `member.json` content, updated with whether the engine's data is complete, and the newest epoch whose writes it has.
+    /// A copy of a cache node's on-disk state, with two fields updated: whether its data is complete, and the newest failover epoch
+    /// whose writes it has.
     pub(crate) fn with_end(self, is_whole: bool, has_epoch: u64) -> Marker {
         Marker {
             is_whole,

@@ -33,13 +33,13 @@ use crate::model::{
     Shard,
 };
 
-/// A member, with the state that its driver keeps between polls.
+/// One cache node on this host, with the state that its reconcile loop keeps between polls.
 pub(crate) struct Member {
     pub(crate) host: Arc<AgentHost>,
     pub(crate) id: MemberId,
     pub(crate) engine: Option<Engine>,
     pub(crate) root: PathBuf,
-    /// Its cache's id; empty before the first poll.
+    /// The id of the cache that this node belongs to; empty before the first poll.
     pub(crate) cache_id: String,
     pub(crate) encrypted_folder: EncryptedFolder,
     /// The snapshot that is being taken of this member.
@@ -48,17 +48,19 @@ pub(crate) struct Member {
     pub(crate) restore_failures: u32,
     /// The failed start attempts since an engine last ran.
     pub(crate) failing: Option<Failing>,
-    /// Since when there is no engine.
+    /// Since when the cache node has had no running server.
     pub(crate) down_since: Instant,
-    /// When its engine, on an unhealthy (withdrawn) node, was last found to have the only current copy.
+    /// When this cache server, on a host that has declared itself unhealthy, was last found to have its shard's only up-to-date
+    /// data.
     pub(crate) last_copy_at: Option<Instant>,
-    /// When this replica lost its primary. In a cluster, it must consider the primary down, and have all its data.
+    /// Since when this replica has been without its primary. In cluster mode, it is set only if the replica considers the primary
+    /// down and has complete data.
     pub(crate) lost_since: Option<Instant>,
     /// In cluster mode: whether the engine sees slots that no node serves.
     pub(crate) uncovered: bool,
     /// Since when the engine's replication role has differed from the one in the catalog record.
     contradicts_since: Option<Instant>,
-    /// Since when its engine is due to restart.
+    /// Since when a restart of the cache node's server has been pending.
     due_since: Option<Instant>,
     /// Since when at least one replica has been replicating from this member's engine.
     followed_since: Option<Instant>,
@@ -296,10 +298,10 @@ impl Member {
         Ok(Progress::Done)
     }
 
-    /// Whether the local catalog view is known to be stale, with another primary in the newest record. On a node that has just
-    /// started, an engine could otherwise replicate from a replaced primary, perhaps one that this member replaced.
+    /// Whether the local catalog view is stale, and the newest record names another primary for the shard. After a host restart,
+    /// the server could otherwise replicate from a deposed primary, perhaps one that it replaced itself.
     async fn sees_the_past(&self, cache: &Stored<Cache>, shard: &Shard) -> bool {
-        // Without a catalog quorum, no newer record can exist.
+        // If the catalog has no quorum, it cannot have committed a newer record either.
         let Ok(newest) = self.host.catalog.read::<Cache>(&cache.id).await else {
             return false;
         };
@@ -310,7 +312,7 @@ impl Member {
         newest != Some(shard.epoch)
     }
 
-    /// Removes the folder of a member that is in no record, once a quorum read confirms that.
+    /// Removes the data folder of a cache node that is no longer in the catalog, once a quorum read confirms that.
     pub(crate) async fn leave_when_gone(&mut self) -> Result<Progress, StepError> {
         let caches = self.host.catalog.list::<Cache>().await?;
         if caches.iter().any(|c| self.host.has(&c.record, &self.id)) {
@@ -340,7 +342,7 @@ impl Member {
         self.host.lease.observe(&key, None);
     }
 
-    /// Ends the engine and removes the folder.
+    /// Stops the cache server and removes its data folder.
     async fn discard(&mut self) -> Result<(), StepError> {
         if let Some(engine) = &self.engine {
             engine.process().kill().await;
@@ -354,9 +356,10 @@ impl Member {
         let Some(engine) = &self.engine else {
             return Ok(());
         };
-        // The front proxy stays open during shutdown: a primary waits for its replicas to catch up.
+        // Keep the proxy on the client port open during the shutdown: a primary waits for its replicas to catch up through it.
         let ended = engine.end().await;
-        // Data that was missing at the start is still missing, unless the engine has resynced since.
+        // Acknowledged writes that the server lacked at its start are still missing, unless it has resynced since. A clean shutdown
+        // does not change that.
         let is_whole = engine.is_whole && (ended == ExitKind::Stopped || engine.durable.is_some());
         let has_epoch = engine.has_epoch;
         self.drop_engine();

@@ -22,7 +22,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(2);
 const SHRINK_MAX: Duration = Duration::from_millis(400);
 /// The retry delay while Memcached's single LRU crawler or slab page mover is busy.
 const BUSY_PAUSE: Duration = Duration::from_millis(2);
-/// The allowed excess over the memory limit. Memcached gives each of its 64 size classes one page beyond the limit.
+/// The amount by which Memcached may exceed its memory limit. It gives each of its 64 slab classes one page beyond the limit.
 const OVERDRAFT_BYTES: u64 = 64 << 20;
 
 struct Connection(BufReader<UnixStream>);
@@ -42,7 +42,8 @@ impl Connection {
         read_line(&mut self.0).await
     }
 
-    /// The bytes of all pages, also of those whose items are gone, and the size class that has the most pages.
+    /// The bytes of all of Memcached's slab pages, including those whose items are gone, and the slab class that has the most
+    /// pages.
     async fn allocated(&mut self) -> io::Result<(u64, Option<String>)> {
         let mut line = self.ask("stats slabs").await?;
         let mut bytes = None;
@@ -65,7 +66,7 @@ impl Connection {
         ))
     }
 
-    /// The command that stores an item again; empty if the item is gone.
+    /// Reads an item from Memcached, and returns the command that would restore it; empty if the item is gone.
     async fn item(&mut self, key: &[u8]) -> io::Result<Vec<u8>> {
         // Base64 would make a long key too long, so only keys that need it get it.
         let (key, encoding) = match key.iter().any(|byte| b" \r\n\0".contains(byte)) {
@@ -94,7 +95,7 @@ impl Connection {
     }
 }
 
-/// Reads `VA 5 f0 t60`: the size, the flags, and the TTL deadline in Unix time, or 0.
+/// Parses a Memcached meta reply such as `VA 5 f0 t60`: the size, the flags, and the expiry in Unix time, or 0.
 fn read_value_line(line: &str) -> Option<(usize, &str, u64)> {
     let mut words = line.strip_prefix("VA ")?.split(' ');
     let size = words.next()?.parse().ok()?;
@@ -137,7 +138,8 @@ pub(crate) fn socket_of(server: &RunningMemcached) -> &Path {
         .expect("the engine of a serverless cache is started behind a front")
 }
 
-/// Sets the limit that `decide` gives for the bytes in use, and evicts pages above it. Returns both numbers.
+/// Sets Memcached's memory limit to the value that `decide` computes from the bytes in use, and evicts slab pages above it. Returns
+/// both numbers.
 pub(crate) async fn limit_memory(
     socket: &Path,
     decide: impl FnOnce(u64) -> u64,
@@ -153,7 +155,7 @@ pub(crate) async fn limit_memory(
         if answer != "OK" {
             return Err(unexpected(&answer));
         }
-        // A lower limit alone frees only pages that are empty.
+        // Evict slab pages explicitly: when its limit is lowered, Memcached frees only pages that are empty.
         while used > limit + OVERDRAFT_BYTES
             && Instant::now() < until
             && let Some(class) = largest
@@ -172,7 +174,7 @@ pub(crate) async fn limit_memory(
 /// Writes all items to a file. Each is as it was at some point during the call.
 pub(crate) async fn save(socket: &Path, target: &Path) -> io::Result<()> {
     let mut server = Connection::open(socket).await?;
-    // The crawler holds locks while its reader is slow, so all keys are listed before any value is read.
+    // Memcached's LRU crawler holds locks while its client reads slowly. So list all keys before reading any value.
     let listing = target.with_extension("keys");
     let mut keys = BufWriter::new(File::create(&listing).await?);
     let mut listed = BufReader::new(File::open(&listing).await?).lines();
@@ -214,7 +216,7 @@ pub(crate) async fn load(socket: &Path, source: &Path) -> io::Result<()> {
         tokio::io::copy_buf(&mut file, &mut requests).await?;
         requests.write_all(b"mn\r\n").await
     };
-    // Quiet commands are answered only if they fail.
+    // Memcached replies to quiet commands only if they fail.
     let confirm = async {
         match read_line(&mut BufReader::new(answers)).await?.as_str() {
             "MN" => Ok(()),

@@ -75,7 +75,7 @@ impl Member {
 }
 
 impl Engine {
-    /// Sets the limit that `decide` gives for the bytes in use. Returns both.
+    /// Sets the server's memory limit to the value that `decide` computes from the bytes in use. Returns both numbers.
     async fn limit_memory(
         &self,
         decide: impl FnOnce(u64) -> u64,

@@ -72,7 +72,7 @@ const LAG_POLL: Duration = Duration::from_millis(10);
 #[derive(Default)]
 struct Reading(BTreeMap<String, f64>);
 
-/// The last minute that a member has measured.
+/// The state that a cache node keeps between its once-a-minute metric measurements.
 #[derive(Default)]
 pub(crate) struct Measured {
     /// The start of the minute that is to be reported next.
@@ -80,7 +80,8 @@ pub(crate) struct Measured {
     last: Option<(Instant, Reading)>,
     lag: JoinSet<()>,
     own: OwnConnections,
-    /// Connections to the primary and to this replica. They are kept, or `NewConnections` would count them.
+    /// The connections to the primary and to this replica for measuring replication lag. They are reused, or the `NewConnections`
+    /// metric would count them.
     lag_clients: Option<([SocketAddr; 2], Arc<[RedisClient; 2]>)>,
 }
 
@@ -246,7 +247,7 @@ impl Reading {
 }
 
 impl Member {
-    /// Reports a minute once it is over. A failure leaves a gap in the metrics, and the member as it is.
+    /// Reports the cache node's CloudWatch metrics after each full minute. A failure only leaves a gap in the metrics.
     pub(crate) async fn report_metrics(&mut self, cache: &Stored<Cache>, shard: &Shard) {
         let now_s = self.host.recorder.period().0;
         if let Some(at_s) = self

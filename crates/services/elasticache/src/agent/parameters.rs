@@ -34,7 +34,8 @@ impl Member {
         let refused_before = engine.refused.clone();
         engine.give(directives).await;
         let mut accounts_refused = None;
-        // Read the users' revision before the accounts, so that the accounts are at least as new.
+        // Read the revision of the cache's users before the users themselves. The accounts sent to the server are then at least as
+        // new as that revision.
         let users = wanted::users_revision(view, cache)?;
         if let Server::Redis(redis) = &engine.server {
             let accounts = wanted::accounts(view, cache)?;
@@ -114,7 +115,7 @@ impl Engine {
                 Err(e) => self.refused.insert(what, e.to_string()),
             };
             if directive.name == "acl-pubsub-default" {
-                // This setting affects users only when they are loaded, so force a reload.
+                // `acl-pubsub-default` affects ACL users only when they are loaded, so force a reload.
                 self.accounts = None;
             }
         }

@@ -24,7 +24,8 @@ use crate::model::{self, Cache, SlotRange};
 const KEYED_SLOTS_MAX: usize = 32;
 /// The most keys in one migration batch. Both engines block their clients while it is transferred.
 const KEYS_MAX: u16 = 16;
-/// The maximum age of the check that found a slot empty: less than the cluster's node timeout.
+/// How long a check that found a migrating slot empty stays valid for reassigning the slot. It is less than the cluster's node
+/// timeout.
 const POLL_AGE_MAX: Duration = Duration::from_millis(700);
 
 /// The most slots in one resharding step on Valkey. It waits for its replicas at each command, so many commands would not be
@@ -97,12 +98,13 @@ impl Member {
         }
         // As at AWS, a new shard gets the Redis functions of an old one. Clients call them there from its first key on.
         step.from.share_functions(&target.client).await?;
-        // A slot that the target already owns is empty here: an earlier migration was interrupted before its last step.
+        // A slot that the destination already owns has no keys left here: an earlier migration was interrupted before its last
+        // step.
         let (given, ours): (Vec<u16>, Vec<u16>) =
             slots.iter().partition(|slot| there.has_slot(**slot));
         step.from.set_slots(&given, SlotOrder::Node(to)).await?;
-        // An engine does not learn the new owner of slots that it is importing, once their primary has become a replica. It
-        // accepts no keys for a slot without an owner.
+        // Tell the destination who owns the slots for which it knows no owner; it accepts no keys for those. That happens to a slot
+        // that it is importing, when the source primary becomes a replica.
         let is_orphan = |slot: &u16| !seen_there.iter().any(|node| node.has_slot(*slot));
         let orphans: Vec<u16> = ours.iter().copied().filter(is_orphan).collect();
         let here = SlotOrder::Node(&own.id);
@@ -118,8 +120,8 @@ impl Member {
         Ok(())
     }
 
-    /// Claims slots that all other shards have given away, once each of their primaries confirms that. A newly elected primary
-    /// may own them again, with data, and then migrates them itself.
+    /// Claims slots that all other shards have given away, once each of their primaries confirms that. A newly elected primary may
+    /// own such slots again, with data, and then migrates them itself.
     pub(crate) async fn take_given(
         &self,
         cache: &Stored<Cache>,
@@ -211,7 +213,7 @@ impl Move<'_> {
         Ok(self.from.set_slots(slots, migrating).await?)
     }
 
-    /// Assigns to the target the migrating slots that were found empty at `polled`.
+    /// Assigns the migrating slots to the destination server. `polled` is when they were found to be empty.
     async fn give(&self, slots: &[u16], polled: Instant) -> Result<(), StepError> {
         if polled.elapsed() > POLL_AGE_MAX {
             return Err(StepError::Host(format!(

@@ -63,7 +63,8 @@ pub(crate) fn begins_with<'a>(
 }
 
 impl Member {
-    /// Whether the member does not start as its cache's snapshot could not be restored. It waits for the cache's deletion.
+    /// Whether this cache node must not start, because its cache's initial snapshot could not be restored. It then waits for the
+    /// cache's deletion.
     pub(crate) fn cannot_restore(
         &mut self,
         cache: &Cache,

@@ -1,4 +1,5 @@
-//! The agent's loop: one driver for each member that is placed here, or whose folder lies here.
+//! The cache agent's main loop. It runs one reconcile task for each cache node that is assigned to this host, or that has a data
+//! folder here.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use crate::agent::member::Member;
 use crate::agent::sentinel::run_sentinels;
 use crate::model::Cache;
 
-/// Drives this node's members, and its Sentinels, until `stop`, then stops the engines cleanly.
+/// Runs this host's cache nodes and Sentinels until `stop`, then stops their servers cleanly.
 pub async fn run_agent(host: Arc<AgentHost>, stop: CancellationToken) {
     if let Err(e) = host.account.make_private_dir(&host.config.folder) {
         tracing::error!(error = %e, "the folder for members cannot be created");

@@ -16,7 +16,8 @@ use crate::model::{Cache, Shard};
 
 const SETTLE_EVERY: Duration = Duration::from_millis(100);
 
-/// The task that charges a replica's ECPUs to its primary. It ends when this is dropped.
+/// The task that reports a serverless cache replica's ECPU usage to the primary, which keeps the shared budget. It ends when this
+/// is dropped.
 pub(crate) struct Settling {
     primary: SocketAddr,
     _task: JoinSet<()>,
@@ -97,7 +98,8 @@ async fn settle(meter: Arc<Meter>, primary: RedisClient) {
         if used == 0 {
             continue;
         }
-        // Count the ECPUs as settled before sending, and never resend them: the primary may have charged them despite an error.
+        // Count the ECPUs as reported before sending them to the primary, and never resend them: it may have charged them despite
+        // an error.
         settled += used;
         match primary.ask(&[SETTLE_COMMAND, &used.to_string()]).await {
             Ok(balance) => meter.adopt_balance(balance),

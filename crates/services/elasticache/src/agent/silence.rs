@@ -23,25 +23,26 @@ const IS_WITHDRAWN: &str = "caches.is-withdrawn";
 /// The timeout for probing the node of an unresponsive engine.
 const NODE_WAIT: Duration = Duration::from_secs(2);
 
-/// The reply timeout for a node that failed a health check within `SUSPECT_FOR`. A flapping link is back before `NODE_WAIT` and
-/// an election are over.
+/// The shorter probe timeout for a host that failed a health check within `SUSPECT_FOR`. With the normal timeout, a flapping link
+/// would be back before a failover could finish.
 const SUSPECT_WAIT: Duration = Duration::from_millis(500);
 const SUSPECT_FOR: Duration = Duration::from_secs(8);
 /// How long another replica, or the catalog, may take to answer.
 pub(super) const ANSWER_WAIT: Duration = Duration::from_millis(500);
 
-/// How an engine is known to be gone.
+/// The evidence that an unresponsive cache server is dead rather than busy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Gone {
-    /// Its port is closed. The controller names a successor at once, so elections are delayed to let it do that.
+    /// The server's port is closed. The controller promotes a replica at once, so Sentinel and cluster elections are delayed to let
+    /// it do that.
     Dead,
-    /// The engine's node is unresponsive too, or has withdrawn as unhealthy.
+    /// The server's host is unresponsive too, or has declared itself unhealthy.
     Silent,
 }
 
 impl AgentHost {
-    /// Registers the RPC that reports whether this node has withdrawn as unhealthy. Its unresponsive engines are then frozen, not
-    /// busy.
+    /// Registers the RPC that reports whether this host has declared itself unhealthy. Its unresponsive cache servers are then
+    /// frozen, not merely busy.
     pub fn route(&self, router: &mut Router) {
         let lease = self.lease.clone();
         router.on(IS_WITHDRAWN, move |_: Requester, (): ()| {
@@ -49,7 +50,7 @@ impl AgentHost {
         });
     }
 
-    /// Whether the silent engine of a shard at this address is gone.
+    /// Whether a shard's unresponsive server at this address is dead, and by what evidence; none if it may only be busy.
     pub(crate) async fn is_gone(
         &self,
         shard: &Shard,
@@ -92,20 +93,22 @@ impl AgentHost {
             answers(caller, node, address, wait),
             caller.call(node, address, IS_WITHDRAWN, &(), wait)
         );
-        // A node of an earlier release refuses the RPC about withdrawal, and counts as not withdrawn.
+        // A host of an earlier release does not know the RPC that asks whether it has declared itself unhealthy. It counts as
+        // healthy.
         Ok(is_there && !matches!(is_withdrawn, Ok(true)))
     }
 }
 
 impl Member {
-    /// Whether the engine is likely to be busy, and is to be reported as it was last seen.
+    /// Whether the error probably means that the cache server is busy rather than dead. Its last known status is then reported.
     pub(crate) fn is_busy(&self, error: &StepError) -> bool {
         let answered = self.engine.as_ref().and_then(|engine| engine.answered);
         matches!(error, StepError::Engine(error) if error.is_busy())
             && answered.is_some_and(|at| millis(at) < u64::from(BUSY_MAX_MS))
     }
 
-    /// Lets a cluster's replica ask for votes only while its primary is gone. The cluster itself goes by 1.5 s of silence.
+    /// Lets a Redis Cluster replica start a failover election only while its primary is dead. By itself, the cluster would fail
+    /// over after 1.5 s of silence, even from a busy primary.
     pub(crate) async fn allow_votes(
         &mut self,
         stored: &Stored<Cache>,
@@ -115,7 +118,8 @@ impl Member {
         let told = self.cluster.may_ask_for_votes;
         let may = match self.cluster.silent_primary {
             None => false,
-            // A vote could elect a replica that is not in sync, or a second one.
+            // Forbid elections. In a durable cache one could promote a replica that is not in sync. With a successor already
+            // designated, it could promote a second one.
             Some(_) if cache.settings.durable().is_some() || shard.takeover.is_some() => false,
             Some(_) if told == Some(true) => true,
             Some(at) => match self.host.is_gone(shard, at).await? {
@@ -138,8 +142,8 @@ impl Member {
         Ok(())
     }
 
-    /// Whether a catalog quorum confirms this node's view of the cache. A host that is cut off with most of the primaries would
-    /// elect its own stale replica, which wins when the host returns.
+    /// Whether a catalog quorum confirms this host's view of the cache. A host that is cut off together with most primaries would
+    /// otherwise promote its own stale replica. That replica would win when the host returns.
     async fn reaches_quorum(&self, cache: &Stored<Cache>) -> bool {
         matches!(
             tokio::time::timeout(ANSWER_WAIT, self.has_newest_topology(cache)).await,

@@ -25,7 +25,7 @@ use crate::agent::member::Member;
 use crate::agent::{engine, memcached};
 use crate::model::{Cache, CacheKind, Desired, Order, Shard, Snapshot, SnapshotStatus};
 
-/// The timeout for saving, which covers a save already in progress and then ours.
+/// The timeout for writing an RDB file. It covers a background save that is already in progress, and then the snapshot's own.
 const SAVE_MAX: Duration = Duration::from_secs(3_600);
 /// How long a snapshot waits for the server to have its recorded role and, on a replica, a live link.
 const FIT_MAX: Duration = Duration::from_secs(60);
@@ -68,7 +68,7 @@ pub(crate) struct Taking {
 }
 
 impl Member {
-    /// Takes the snapshot that the catalog wants from this member, a step at each poll.
+    /// Takes the snapshot that the catalog assigns to this cache node, advancing one step at each poll.
     pub(crate) async fn take_snapshot(
         &mut self,
         cache: &Stored<Cache>,
@@ -102,7 +102,7 @@ impl Member {
         }
     }
 
-    /// The snapshot that is wanted from this member, and which attempt it is.
+    /// The snapshot that this cache node is assigned to take, and the attempt's number.
     fn wanted_snapshot(
         &self,
         cache: &Cache,
@@ -216,7 +216,7 @@ impl Member {
     }
 }
 
-/// A server whose data is saved.
+/// The cache server from which a snapshot is taken.
 struct Server {
     client: RedisClient,
     /// The socket of a Memcached, whose items are read one by one.
@@ -224,7 +224,7 @@ struct Server {
     /// Whether the catalog record names this server as the primary.
     leads: bool,
     rdb: PathBuf,
-    /// The hard link to its saved file.
+    /// The path of the hard link that preserves the server's RDB file for the snapshot.
     link: PathBuf,
 }
 
@@ -232,7 +232,8 @@ impl Server {
     async fn take(&self, archive: &Archive, object: &ObjectName) -> Result<ObjectInfo, TakeError> {
         match archive.head(object).await {
             Err(ArchiveError::NotFound { .. }) => {}
-            // This agent already stored the object before it restarted: the name is unique to this member's attempt.
+            // The snapshot's object exists already, so this agent uploaded it before a restart. Its name is unique to this cache
+            // node's attempt.
             stored => return Ok(stored?),
         }
         tokio::time::timeout(SAVE_MAX, self.save())
@@ -281,7 +282,7 @@ impl Server {
             tokio::time::sleep(POLL_EVERY).await;
         }
         pin(&self.rdb, &self.link)?;
-        // A process that restarted meanwhile may have saved less data.
+        // Check that the server has not restarted during the save. A restarted process may have saved incomplete data.
         let info = self.client.info().await?;
         if info.run_id != run_id {
             return Err(TakeError::StartedAnew);

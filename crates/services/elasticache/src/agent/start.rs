@@ -92,7 +92,7 @@ impl Member {
             Err(error) => Err(error),
         };
         if started.is_err() {
-            // The engine served no client, so its data is unchanged.
+            // The server failed to start and served no client, so its data is as complete as before.
             self.note_end(is_whole, has_epoch)?;
         }
         match started {
@@ -185,7 +185,7 @@ impl Member {
                     given.retain(|directive| directive.name != *parameter);
                     refused.insert(format!("parameter {parameter}"), why.clone());
                 }
-                // The engine does not say which parameter it rejects.
+                // Memcached does not say which parameter it rejects, so retry without any of the parameter group's settings.
                 StepError::Engine(EngineError::ExitedEarly { .. })
                     if cache.kind == CacheKind::Memcached =>
                 {

@@ -41,7 +41,7 @@ impl Member {
             .as_ref()
             .filter(|e| e.durable.is_some() && e.is_whole)
         {
-            // Mark the data as complete while the engine runs: its append-only file survives a crash.
+            // Mark the data on disk as complete already while the server runs, since its append-only file survives a crash.
             self.note_end(true, engine.has_epoch)?;
         }
         let mut joins = false;
@@ -57,8 +57,8 @@ impl Member {
         } else {
             let info = self.engine.as_ref().and_then(|e| e.info.as_ref());
             let replica = info.and_then(|info| info.replica.as_ref());
-            // Use the Sentinel's verdict too: in a partition, a replica reports its link as up for a minute, which would delay
-            // another's promotion.
+            // Also use the Sentinel's view of whether the primary is down. In a network partition, a replica reports its link as up
+            // for a minute, which would delay the promotion of another replica.
             let down = self.host.primary_down(&cache.id);
             let lost = replica.is_some_and(|replica| {
                 !replica.copying && (!replica.linked || (down.is_some() && down == replica.primary))
@@ -96,7 +96,7 @@ impl Member {
         })
     }
 
-    /// Has the engine tell the Sentinels whether they may promote it.
+    /// Sets the server's `replica-priority`, which tells the Sentinels whether they may promote it.
     async fn tell_priority(&mut self) -> Result<(), StepError> {
         if let Some(engine) = &mut self.engine
             && let Server::Redis(redis) = &engine.server
@@ -109,7 +109,7 @@ impl Member {
         Ok(())
     }
 
-    /// Sends the member's report with the next lease renewal, or at once if it is urgent.
+    /// Sends the cache node's status to the controller with the host's next lease renewal, or at once if it is urgent.
     pub(crate) fn tell(&mut self, shard: &Shard, state: EngineState, detail: Option<String>) {
         let info = self.engine.as_ref().and_then(|engine| engine.info.as_ref());
         let report = MemberReport {

@@ -12,7 +12,8 @@ use crate::decide::witness::{CopyState, may_promote, witnesses};
 use crate::model::{Cache, Shard};
 
 pub(super) struct Survey {
-    /// Whether a replica may be promoted now, without waiting for a silent member that may have more data. See [`may_promote`].
+    /// Whether a replica may be promoted at once, without waiting for an unresponsive server that may have more data. See
+    /// [`may_promote`].
     pub(super) allows_election: bool,
     pub(super) furthest_offset: u64,
 }
@@ -68,7 +69,7 @@ impl AgentHost {
                 Ok(Ok(info)) => match info.replica {
                     Some(link) if link.was_linked => (CopyState::Intact, info.offset),
                     Some(_) => (CopyState::Lost, info.offset),
-                    // This server has just been promoted, and is no candidate.
+                    // This server is not a replica any more: it has just been promoted, and is no candidate for the election.
                     None => (CopyState::Intact, 0),
                 },
                 Ok(Err(_)) => (state_of_port(at).await, 0),

@@ -73,7 +73,8 @@ impl OwnConnections {
             .lines()
             .filter(|line| field(line, ' ', "flags=").is_some_and(|flags| !flags.contains('M')));
         let (mut own, mut users): (Vec<&str>, Vec<&str>) = accepted.partition(is_own);
-        // The agent of each replica keeps a connection that never logs in (`death.rs`).
+        // Each replica's agent keeps an idle connection to the primary to detect its death. That connection never logs in, and must
+        // not count as a user's.
         let replicas = own
             .iter()
             .filter(|line| field(line, ' ', "user=") == Some(REPLICA_ACCOUNT))

@@ -98,7 +98,7 @@ impl Context<'_> {
         )?)
     }
 
-    /// The request in the form that the table-driven parameter handling takes.
+    /// The request, in the form that the code shared by all services uses to validate and store its parameters.
     pub(crate) fn request(&self) -> Request<'_> {
         Request {
             action: self.action,

@@ -32,7 +32,7 @@ pub(crate) struct Engines {
     /// Whether every host's release can hide the CONFIG command from clients.
     all_hide_config: bool,
     all_have_fronts: bool,
-    /// The memory of each host, where it reports that.
+    /// The memory size of each host; none for a host that does not report it.
     memory_bytes: Vec<Option<u64>>,
     takes_nearest: bool,
 }
@@ -81,7 +81,7 @@ impl Engines {
         let of = |((engine, _), (version, _)): (&VersionKey, &(String, BTreeSet<ZoneName>))| {
             family_of(*engine, version)
         };
-        // Any installed Valkey can stand in for version 7.2, so offer that family too.
+        // Any installed Valkey can substitute for version 7.2, so offer that version's parameter group family too.
         let first = self
             .versions(Engine::Valkey)
             .next()
@@ -183,8 +183,8 @@ impl Engines {
         }
     }
 
-    /// Checks that a version can run where it is wanted. A region whose zones have not all reported yet is given the
-    /// benefit of the doubt: members are then placed when they have.
+    /// Checks that the engine version is installed in the requested zones. The check passes while some zones have not reported
+    /// their engines: cache nodes are then placed once they have.
     pub(crate) fn check_zones(
         &self,
         context: &Context<'_>,
@@ -220,7 +220,8 @@ impl Engines {
         )))
     }
 
-    /// Refuses settings that need a proxy before the engine while a node runs an earlier version, which would lose the setting.
+    /// Refuses settings that need a proxy in front of the cache server while any host runs an earlier release. That release would
+    /// drop the setting from the record.
     pub(crate) fn check_fronts(&self) -> Result<()> {
         if self.all_have_fronts {
             return Ok(());

@@ -106,7 +106,7 @@ pub(crate) fn apply_status(context: &Context<'_>, cache: &Cache, member: &Member
         .view()
         .read::<ParameterGroup>(&cache.settings.parameter_group)
     {
-        // A member that has not started yet will get all parameters at its first start.
+        // A cache node that has not started yet counts as in sync: it will get all parameters at its first start.
         _ if member.state == MemberState::Placed => "in-sync",
         Ok(group) => member.parameters.status(
             &group

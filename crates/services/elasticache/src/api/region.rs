@@ -21,9 +21,9 @@ pub struct ElastiCacheRegion {
     pub endpoint_address: IpAddr,
     /// The host that is reported for endpoints.
     pub endpoint_host: EndpointHost,
-    /// The endpoint to which EC2 is forwarded.
+    /// The source of subnets and their zones: the endpoint to which EC2 calls are forwarded, if there is one.
     pub subnets: Option<Arc<dyn SubnetSource>>,
-    /// Whether the nearest version of an engine stands in for one that no host has.
+    /// Whether the nearest installed version of an engine substitutes for a requested one that no host has.
     pub nearest_versions: bool,
     /// The allocator of endpoint ports.
     pub ports: Arc<dyn EndpointPorts>,

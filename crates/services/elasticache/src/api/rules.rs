@@ -50,7 +50,8 @@ impl Kind {
     }
 }
 
-/// How an action uses the resource in one request parameter. If the parameter is an ARN, that determines the resource's kind.
+/// How an API action uses the resource that one request parameter names, for authorization. If the parameter is an ARN, that
+/// determines the resource's kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Use {
     Plain(Kind),
@@ -58,7 +59,7 @@ pub(super) enum Use {
     Source(Kind),
     /// The resource is created as a side effect, which needs permission for this other action.
     Creates(Kind, Op),
-    /// A bucket that is written to.
+    /// The parameter names an S3 bucket that the action writes to.
     Bucket,
 }
 

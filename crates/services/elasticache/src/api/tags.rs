@@ -40,7 +40,7 @@ pub(crate) async fn list(context: &Context<'_>) -> Reply {
     visit(context, None).await
 }
 
-/// The given tags, and those tags of the source that have other keys.
+/// The given tags, plus those tags of `from` whose keys are not among them.
 pub(crate) fn inherited(given: &[Tag], from: Vec<Tag>) -> Result<Vec<Tag>> {
     let mut tags = given.to_vec();
     let others = from.into_iter();

@@ -34,7 +34,7 @@ fn plan_takeover(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
         &reports.collect(),
         cache.settings.durable().is_some(),
     )?;
-    // A durable shard names only a replica that has every acknowledged write.
+    // A durable shard need not wait for more status reports: it promotes only a replica that has every acknowledged write.
     if cache.settings.durable().is_none() && world.awaits_reports(cache, number) {
         return None;
     }

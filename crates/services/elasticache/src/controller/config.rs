@@ -5,8 +5,8 @@ use std::net::IpAddr;
 /// The controller's configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControllerConfig {
-    /// How long a member's node may stay away before the member is placed anew.
+    /// How long a host may be down before its cache nodes are rebuilt on other hosts.
     pub replace_after_ms: u64,
-    /// Where gateways offer endpoints: clients of Memcached are told it.
+    /// The IP address on which gateways serve cache endpoints. Memcached's auto discovery gives it to clients.
     pub endpoint_address: IpAddr,
 }

@@ -10,7 +10,8 @@ use crate::model::Cache;
 /// Writes the endpoint records that are not as they should be, and removes those of members that are gone.
 pub(crate) fn plan_endpoints(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     let cache = &stored.record;
-    // Wait until a new catalog leader has heard from all members' nodes, so that its election does not disconnect clients.
+    // Wait until a newly elected catalog leader has heard from all of the cache's hosts. Otherwise the election would change
+    // endpoints and disconnect clients.
     let members = cache
         .topology
         .shards

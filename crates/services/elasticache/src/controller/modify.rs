@@ -25,8 +25,8 @@ pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
         Order::Reboot(_, members) | Order::Remove(_, members) => members,
         _ => &[],
     };
-    // Without automatic failover, only this order replaces a lost primary. It must not wait for replicas that cannot be healthy
-    // without one.
+    // Without automatic failover, only a user's request for a new primary replaces a lost one. That request must not wait for
+    // healthy replicas, since they cannot be healthy without a primary.
     let succeeds = !record.settings.automatic_failover
         && matches!(&order, Order::MakePrimary(number, _) if is_headless(world, &record, *number));
     if !succeeds && !is_well(world, &record, named) {
@@ -60,7 +60,7 @@ pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
         Order::TestFailover(number) if !record.settings.cluster_mode => {
             return plan_test_failover(world, stored, *number);
         }
-        // These operations are executed elsewhere. Removing shards first needs the members to migrate their slots.
+        // Other code executes these operations. Shards are removed only after their nodes have migrated the slots away.
         Order::TestFailover(_) | Order::Snapshot { .. } | Order::RemoveShards(_) => return None,
     };
     record.orders.remove(0);
@@ -122,7 +122,7 @@ fn apply(record: &mut Cache, pending: PendingChanges, world: &World) {
     }
     if let Some(transit) = pending.transit {
         record.settings.set_transit(transit);
-        // Only a restart ends all links between members that were made without TLS.
+        // Requiring TLS needs a restart, which is the only way to close all plaintext links between the cache's nodes.
         restarts |= transit == Transit::Required;
     }
     if let Some(durability) = pending.durability {

@@ -1,4 +1,4 @@
-//! Members whose node stays away, or leaves the region, are placed anew.
+//! Moves cache nodes off hosts that stay down, or that are being decommissioned.
 
 use quorate_control::{Plan, Stored};
 
@@ -9,8 +9,8 @@ use crate::decide::status::unsettled;
 use crate::decide::successor::decide_heir;
 use crate::model::{Cache, CacheKind, Member, MemberNumber, MemberState, Order, Shard, Status};
 
-/// How long a serverless Memcached's node may be down before it is replaced. A serverless Memcached serves nothing while its only
-/// node is away, and would come back empty anyway.
+/// How long the host of a serverless Memcached may be down before the cache moves to another. It is short: the cache has only one
+/// node, which would come back empty anyway.
 const ONLY_NODE_REPLACE_AFTER_MS: u64 = 2_000;
 
 /// Moves one member off a node that has been down too long, or is leaving. A primary is not moved: Sentinel must replace it
@@ -50,7 +50,7 @@ pub(crate) fn plan_replacement(world: &World, stored: &Stored<Cache>) -> Option<
 
 /// The first member that needs a new node.
 fn lost_member(world: &World, cache: &Cache, shard: &Shard) -> Option<MemberNumber> {
-    // A replica is made from the primary, which must be there.
+    // A replacement replica syncs from the primary, so the primary must be up.
     let has_source = shard
         .primary_member()
         .and_then(|primary| primary.node.as_ref())

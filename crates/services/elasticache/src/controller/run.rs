@@ -14,7 +14,7 @@ use crate::model::Cache;
 const POLL_EVERY: Duration = Duration::from_millis(250);
 const IDLE_POLL_EVERY: Duration = Duration::from_secs(5);
 
-/// Decides about caches.
+/// The controller that plans changes to all of a region's caches.
 pub struct CacheController {
     config: ControllerConfig,
     /// Whether the region had no caches at the last poll.
@@ -22,7 +22,7 @@ pub struct CacheController {
 }
 
 impl CacheController {
-    /// A controller that goes by `config`.
+    /// Creates a cache controller with this configuration.
     #[must_use]
     pub fn new(config: ControllerConfig) -> CacheController {
         CacheController {

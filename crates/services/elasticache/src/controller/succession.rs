@@ -28,7 +28,8 @@ pub(crate) fn plan_succession(world: &World, stored: &Stored<Cache>) -> Option<P
     })?;
     let mut record = cache.clone();
     let shard = record.topology.shards.get_mut(&number)?;
-    // Promote the most advanced replica first, so that nothing is lost. Then switch over to the requested one.
+    // Promote the most advanced replica first, so that no write is lost. If a user asked for another primary, queue a switchover to
+    // that one.
     let asked = shard.succeed(new).filter(|asked| !asked.is_test);
     if let Some(asked) = asked.filter(|asked| asked.to != new) {
         record
@@ -40,9 +41,11 @@ pub(crate) fn plan_succession(world: &World, stored: &Stored<Cache>) -> Option<P
     Some(change(world, stored, &record, &[&message], &what))
 }
 
-/// Begins a `TestFailover`: the primary hands over as before a restart. While a Sentinel is away it cannot confirm that it has
-/// stopped monitoring, and the primary restarts instead: it stops once its replicas have everything, and the Sentinels elect one
-/// of them.
+/// Begins a `TestFailover` as a lossless switchover, which needs every Sentinel to confirm that it has stopped monitoring the
+/// shard.
+///
+/// If a Sentinel is down, the primary restarts instead. It stops once its replicas have everything, and the Sentinels elect one of
+/// them.
 pub(crate) fn plan_test_failover(
     world: &World,
     stored: &Stored<Cache>,

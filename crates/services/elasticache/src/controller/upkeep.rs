@@ -32,7 +32,8 @@ enum UpkeepError {
     NoSource(String),
 }
 
-/// Reconciles the snapshots whenever this node's voter leads the catalog; until the future is dropped.
+/// Copies, exports, expires and deletes cache snapshots whenever this node is the catalog's Raft leader, until the future is
+/// dropped.
 pub async fn run_snapshot_upkeep(replica: Arc<Replica>, archive: Option<Archive>) {
     let mut maintenance = Maintenance {
         replica,
@@ -59,7 +60,7 @@ pub async fn run_snapshot_upkeep(replica: Arc<Replica>, archive: Option<Archive>
 struct Maintenance {
     replica: Arc<Replica>,
     archive: Option<Archive>,
-    /// How often work on a snapshot has failed, since this voter leads.
+    /// The number of failed background tasks of each snapshot, since this node became the catalog's leader.
     failures: BTreeMap<String, u32>,
 }
 
@@ -70,7 +71,8 @@ impl Maintenance {
             return Ok(());
         };
         let catalog = self.replica.catalog();
-        // List snapshots before caches: a listed snapshot's order is then in the list of caches, unless it was carried out.
+        // List snapshots before caches. Each listed snapshot that is still to be taken then has its request in a listed cache, and
+        // does not look abandoned.
         let snapshots: Vec<Stored<Snapshot>> = catalog.view().list()?;
         let caches: Vec<Stored<Cache>> = catalog.view().list()?;
         let in_use = names_in_use(&snapshots, &caches);

@@ -15,7 +15,7 @@ use crate::model::{
     Snapshot, WATCH_KEY, WatchReport, Watched,
 };
 
-/// A snapshot of the catalog and the sessions.
+/// A point-in-time copy of the catalog and of the hosts' liveness and reports, from which the cache controller plans.
 pub(crate) struct World {
     pub(crate) now: UnixMillis,
     pub(crate) config: ControllerConfig,
@@ -77,17 +77,18 @@ impl World {
                 None => all_heard &= !(is_alive && is_replica),
             }
         }
-        // A new leader of the catalog has not heard of every node yet. The replica that it misses may be the furthest.
+        // Do not treat the primary's death as confirmed until a newly elected catalog leader has heard from every host. A replica
+        // that has not reported may be the most advanced.
         for report in reports.values_mut() {
             report.primary_dead &= all_heard;
         }
         reports
     }
 
-    /// Whether a new leader of the catalog must hear of more nodes before it replaces a shard's primary.
+    /// Whether a newly elected catalog leader must hear from more hosts before it replaces a shard's primary.
     ///
-    /// A host that was cut off can cause an election as it returns, and be the first to report: its stale replica has "lost" a
-    /// primary that is well. Another replica's report shows that, or else only the primary's.
+    /// A host that was cut off can cause a catalog election as it returns, and be the first to report. Its stale replica then
+    /// reports a healthy primary as lost. Another replica's report disproves that, or else only the primary's own.
     pub(crate) fn awaits_reports(&self, cache: &Cache, number: ShardNumber) -> bool {
         let Some(shard) = cache.topology.shards.get(&number) else {
             return false;

@@ -15,10 +15,10 @@ use quorate_engines::redis::{ClusterLead, ClusterNode, ClusterNodeId, SLOTS};
 use crate::decide::slots::{covers, without};
 use crate::model::{Member, MemberNumber, MemberState, Shard, ShardNumber, SlotRange, Topology};
 
-/// How long a crashed primary waits for another one to be elected before it leads again.
+/// How long a crashed primary waits for the Redis Cluster to elect a replacement, before it restarts as primary itself.
 pub const ELECTION_WAIT_MS: u64 = 30_000;
-/// How long all members must be known before slots that nobody seems to have are claimed: longer than two gossip rounds of the
-/// cluster bus.
+/// How long a server must have known all cluster nodes before it claims slots that seem to have no owner. It exceeds two gossip
+/// rounds of the cluster bus.
 pub const KNOWN_MS_MIN: u64 = 3_000;
 /// Most slots that are moved per poll.
 const MOVES_MAX: usize = 256;
@@ -35,25 +35,25 @@ pub fn bus_port(port: u16) -> u16 {
 /// The inputs for deciding a cluster member's next step.
 #[derive(Debug, Clone, Copy)]
 pub struct ClusterFacts<'a> {
-    /// The record's shards.
+    /// The cache's shards, as the catalog records them.
     pub topology: &'a Topology,
-    /// Whether the cache is being made: nobody has slots yet.
+    /// Whether the Redis Cluster is being created, so that no node has slots yet.
     pub forming: bool,
-    /// Which member this is.
+    /// This cache node's shard, and its number in the shard.
     pub own: (ShardNumber, MemberNumber),
-    /// The cluster as its engine sees it.
+    /// The cluster's nodes, as this node's server reports them in `CLUSTER NODES`.
     pub nodes: &'a [ClusterNode],
-    /// Of a replica: whether its link to the primary is up and no copy is under way.
+    /// For a replica: whether its link to the primary is up, and no full sync is in progress.
     pub linked: bool,
-    /// Whether the engine has all that it ever acknowledged.
+    /// Whether the server has every write that it ever acknowledged.
     pub is_whole: bool,
-    /// How long the engine has known all members.
+    /// How long the server has known all nodes of its Redis Cluster.
     pub known_ms: u64,
     /// Whether the engine has just been sent a promotion command.
     pub promoting: bool,
-    /// Whether the port of the primary that it follows is closed.
+    /// Whether the port of this replica's primary is closed.
     pub primary_dead: bool,
-    /// Whether a user's order to fail this shard over is next.
+    /// Whether the cache's next queued operation is a `TestFailover` of this shard.
     pub test_failover: bool,
 }
 
@@ -62,15 +62,15 @@ pub struct ClusterFacts<'a> {
 pub enum ClusterStep {
     /// The engine was elected: record it as primary, at this epoch of the cluster.
     Elected(u64),
-    /// Give the engine its first epoch.
+    /// Give the server its initial configuration epoch in the Redis Cluster.
     SetEpoch(u64),
     /// Send CLUSTER MEET for the engine at this address.
     Meet(SocketAddr),
-    /// Forget a node.
+    /// Send `CLUSTER FORGET` for this node.
     Forget(ClusterNodeId),
-    /// Follow a node.
+    /// Become a replica of this cluster node.
     Follow(ClusterNodeId),
-    /// Take these slots.
+    /// Claim these unassigned hash slots.
     AddSlots(Vec<SlotRange>),
     /// Claim these slots, which every other shard has given up, even if gossip still shows an owner.
     TakeGiven(Vec<SlotRange>),
@@ -82,7 +82,7 @@ pub enum ClusterStep {
     TestFailover,
     /// Migrate these slots, in this order, to the target node.
     Move {
-        /// The slots.
+        /// The hash slots to migrate.
         slots: Vec<u16>,
         /// The target node.
         to: ClusterNodeId,
@@ -110,7 +110,7 @@ pub fn decide_cluster(facts: &ClusterFacts<'_>) -> Option<ClusterStep> {
         })
 }
 
-/// Whether the engine's role is the record's.
+/// Whether the server has the role, primary or replica, that the catalog assigns to it.
 #[must_use]
 pub fn has_its_role(facts: &ClusterFacts<'_>) -> bool {
     let Some(sight) = Picture::new(facts) else {
@@ -123,7 +123,7 @@ pub fn has_its_role(facts: &ClusterFacts<'_>) -> bool {
     }
 }
 
-/// Whether the engine has its role, and also knows each slot's owner.
+/// Whether the server has the role that the catalog assigns to it, and also knows each hash slot's owner.
 #[must_use]
 pub fn is_formed(facts: &ClusterFacts<'_>) -> bool {
     let covered: usize = facts.nodes.iter().map(count_slots).sum();
@@ -141,23 +141,25 @@ pub fn is_primary_lost(nodes: &[ClusterNode]) -> bool {
     primary.is_none_or(|primary| primary.suspected || primary.failed)
 }
 
-/// Whether this engine knows every member that has an engine.
+/// Whether this server knows every cluster node that the catalog lists with a server.
 #[must_use]
 pub fn knows_all(topology: &Topology, nodes: &[ClusterNode]) -> bool {
     let mut members = members_with_engine(topology);
     members.all(|at| nodes.iter().any(|n| n.address == Some(at) && !n.handshake))
 }
 
-/// The recorded successor of a stopped engine that would start as primary, if there was a later election or that engine has no
-/// slots.
+/// The node that has replaced a stopped server which would still start as primary. That is the catalog's primary, if it won a later
+/// election or the stopped server has no slots.
 #[must_use]
 pub fn successor_of(shard: &Shard, own: MemberNumber, lead: ClusterLead) -> Option<MemberNumber> {
     let successor = shard.primary.filter(|primary| *primary != own);
     successor.filter(|_| lead.epoch < shard.elected || !lead.has_slots)
 }
 
-/// The condition, if any, that a stopped engine waits for before it starts. `leads`: it would start as primary whatever the
-/// record says, as it may have taken over just before it exited. With incomplete data, it would then override a complete copy.
+/// The condition, if any, that a stopped Redis Cluster server must wait for before it starts.
+///
+/// `leads` says that it would start as primary whatever the catalog says, as it may have taken over just before it exited. With
+/// incomplete data, it would then overwrite a complete copy.
 #[must_use]
 pub fn wait_to_start(
     shard: &Shard,
@@ -181,7 +183,7 @@ pub fn wait_to_start(
     lacks.then_some("the cluster may elect another primary")
 }
 
-/// A member's cluster facts, with its own shard and node looked up.
+/// The inputs for deciding a Redis Cluster node's next step, with its own shard and its own `CLUSTER NODES` entry looked up.
 struct Picture<'a> {
     facts: &'a ClusterFacts<'a>,
     shard: &'a Shard,
@@ -217,7 +219,7 @@ impl<'a> Picture<'a> {
         nodes.find(|node| node.address == Some(at) && !node.handshake)
     }
 
-    /// The node of the shard's recorded primary, if it leads and answers.
+    /// The `CLUSTER NODES` entry of the shard's primary according to the catalog, if that server is a primary and responsive.
     fn leader_of(&self, shard: &Shard) -> Option<&'a ClusterNode> {
         let node = self.node_of(shard.primary_member()?)?;
         (node.leads && !node.suspected && !node.failed).then_some(node)
@@ -237,7 +239,7 @@ impl<'a> Picture<'a> {
             return Some(ClusterStep::SetEpoch(epoch));
         }
         let known = |at: &SocketAddr| {
-            // With TLS, engines from 7.2 on show port 0 for a node that they are still meeting.
+            // With TLS, Redis 7.2 and later show port 0 for a cluster node whose `CLUSTER MEET` handshake is unfinished.
             let portless = Some(SocketAddr::new(at.ip(), 0));
             let mut nodes = self.facts.nodes.iter();
             nodes.any(|n| n.address == Some(*at) || (n.handshake && n.address == portless))
@@ -276,7 +278,7 @@ impl<'a> Picture<'a> {
         found == Some(true)
     }
 
-    /// Whether a stale node has been replaced: the shard assigned its slots has a responsive primary.
+    /// Whether an obsolete cluster node has been replaced: the shard to which its slots are assigned has a responsive primary.
     fn is_succeeded(&self, node: &ClusterNode) -> bool {
         let mut shards = self.facts.topology.shards.values();
         let owner = shards.find(|shard| {
@@ -335,8 +337,8 @@ impl<'a> Picture<'a> {
 
     fn lead(&self) -> Option<ClusterStep> {
         if !self.own.leads {
-            // The recorded primary is a replica: it was replaced, and its successor may have died before the catalog recorded
-            // that.
+            // The catalog names this server as primary, but it runs as a replica. It was replaced, and its successor may have died
+            // before the catalog recorded that.
             return self.take_over();
         }
         self.claim().or_else(|| self.reshard())
@@ -352,12 +354,15 @@ impl<'a> Picture<'a> {
         (!free.is_empty()).then_some(ClusterStep::AddSlots(free))
     }
 
-    /// Claims missing slots that all other shards have given away. A slot may end up without an owner: its new primary died
-    /// before its replica heard that it had the slot, or took an older claim for a newer one.
+    /// Claims the slots that this shard lacks and that all other shards have given away.
+    ///
+    /// A migrated slot can end up without an owner. Its new primary may die before its replica learns of the slot, or may mistake
+    /// an older claim for a newer one.
     fn take_given(&self, lacks: &[SlotRange]) -> Option<ClusterStep> {
         let shards = self.facts.topology.shards.iter();
         let others = shards.filter(|(number, _)| **number != self.facts.own.0);
-        // A shard updates its recorded slots only after it has migrated the others away.
+        // A shard drops a slot from its catalog record only after migrating it away. So a slot that no other shard records is free
+        // to claim.
         let given = without(lacks, others.flat_map(|(_, shard)| &shard.slots).copied());
         (!given.is_empty()).then_some(ClusterStep::TakeGiven(given))
     }

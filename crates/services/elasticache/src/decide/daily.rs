@@ -9,8 +9,8 @@ use crate::model::{
 
 const DAY_MS: u64 = 24 * 3_600_000;
 
-/// The name of the snapshot that is due, if one is: one in each of the cache's windows. `newest` is when the newest of its
-/// automated snapshots was begun, whatever became of it.
+/// The name of the automated snapshot that is due, if any. One is taken in each daily snapshot window. `newest` is when the cache's
+/// last automated snapshot began, whether or not it succeeded.
 #[must_use]
 pub fn decide_daily(
     id: &str,
@@ -37,20 +37,20 @@ pub fn decide_daily(
     ))
 }
 
-/// The maintenance action for a snapshot that no member is taking.
+/// The background action that is due for a stored snapshot, such as copying or removing it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Upkeep {
     /// The snapshot needs no action.
     Keep,
-    /// Its source's objects are to be copied.
+    /// The snapshot is a copy whose data must still be copied from its source.
     Copy,
-    /// Its objects are to be copied to a user's bucket.
+    /// The snapshot's data must be exported to a user's bucket.
     Export,
-    /// Its objects are to be removed, then its record.
+    /// The snapshot's data must be removed, and then its record.
     Remove,
     /// The snapshot is too old, or its cache is gone: it is to be removed.
     Expire,
-    /// The snapshot has failed, because its cache or the order to take it is gone.
+    /// The snapshot has failed, because its cache or the request to take it is gone.
     Abandon,
 }
 
@@ -69,11 +69,13 @@ pub fn is_last_backup<'a>(
         && !all.any(|other| is_backup(other) && other.created_at > snapshot.created_at)
 }
 
-/// Decides the maintenance action for a snapshot. `own` is its cache, if that is there; `is_needed` says whether somebody reads
-/// it, or whether it is the last backup of a cache that exists: that outlives its retention until a newer one is there.
+/// Decides the background action that is due for a snapshot. `own` is its cache, if that exists.
 ///
-/// Automated snapshots go with their cache, as in AWS ("Deleting a backup" in the user guide). Without a retention none are
-/// taken, and those that are there stay.
+/// `is_needed` is true if a copy or a restore reads the snapshot, or if it is an existing cache's last backup. Such a backup
+/// outlives its retention until a newer one exists.
+///
+/// Automated snapshots are deleted with their cache, as in AWS ("Deleting a backup" in the user guide). Without a retention period
+/// none are taken, and existing ones stay.
 #[must_use]
 pub fn decide_upkeep(
     name: &str,

@@ -16,18 +16,18 @@ use crate::model::{
     ShardNumber,
 };
 
-/// The currently observed state of a member's engine.
+/// The observed state of a cache node's server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sight {
-    /// Its node has no session.
+    /// The cache node's host has stopped renewing its lease with the catalog's leader, and counts as down.
     Away,
-    /// Its engine does not answer.
+    /// The cache node's host is up, but its server does not answer.
     Down,
     /// The engine answers, as a primary or as a standalone node.
     Leads,
     /// The engine answers, as a replica.
     Follows {
-        /// Whether its link to the primary is up.
+        /// Whether the replica's link to its primary is up.
         linked: bool,
     },
 }
@@ -95,7 +95,7 @@ pub fn decide_endpoints(
     let mut wanted = BTreeMap::new();
     let main_id = main_endpoint_id(id);
     let main = main_endpoint(cache, sights, present.get(&main_id), gateway);
-    // Clients of Memcached may ask any node for the others.
+    // Every Memcached node's endpoint also serves auto discovery, since clients may ask any node for the list.
     let protocol = main.protocol;
     let cluster = main.cluster.clone();
     wanted.insert(main_id, main);
@@ -109,7 +109,7 @@ pub fn decide_endpoints(
     }
     for (shard_number, shard) in &cache.topology.shards {
         for (number, member) in &shard.members {
-            // A lone node is reached by the main endpoint.
+            // A standalone cache node has no endpoint of its own: it uses the cache's main endpoint.
             if member.endpoint == cache.endpoint {
                 continue;
             }
@@ -126,8 +126,8 @@ pub fn decide_endpoints(
             wanted.insert(id, own);
         }
     }
-    // Disable direct connections to a front (the proxy before an engine): a gateway could not identify them, and so could not cut
-    // them.
+    // Clients must not bypass the gateway if the cache's servers are behind a proxy. The gateway could not identify those direct
+    // connections, and so could not close them.
     let mut members = cache
         .topology
         .shards
@@ -168,7 +168,8 @@ fn main_endpoint(
             .next()
             .map_or(Epoch(1), |shard| shard.epoch);
         return Endpoint {
-            // Front proxies advertise this address to clients, so that all members report the same one.
+            // The proxies in front of the servers advertise the gateway's address to clients, so that all nodes report the same
+            // one.
             cluster: Some(ClusterConfiguration {
                 version: 1,
                 nodes: vec![at.on(gateway)],
@@ -180,7 +181,7 @@ fn main_endpoint(
         return Endpoint {
             protocol: EndpointProtocol::Memcached,
             cluster: Some(configuration(cache, present, gateway)),
-            // Connections must go through the relay, which answers auto discovery requests.
+            // Connections must go through the gateway's relay, which answers Memcached's auto discovery requests.
             draining: Vec::new(),
             direct: false,
             ..endpoint(at, answering(cache, sights, present), Epoch(1))
@@ -239,7 +240,7 @@ fn answering(cache: &Cache, sights: &Sights, present: Option<&Endpoint>) -> Vec<
     })
 }
 
-/// The replicas whose link is up; the primary where there is none.
+/// The reader endpoint's targets: the replicas whose link is up, or the primary if there are none.
 fn readers(cache: &Cache, sights: &Sights, present: Option<&Endpoint>) -> Vec<SocketAddr> {
     let mut targets = chosen(cache, sights, present, false, |sight| {
         sight == Sight::Follows { linked: true }

@@ -13,12 +13,12 @@
 
 use std::net::SocketAddr;
 
-/// How long an election is waited for before a primary that was down leads again.
+/// How long a primary that went down waits for the Sentinels to elect a replacement, before it restarts as primary itself.
 pub const ELECTION_WAIT_MS: u64 = 30_000;
-/// How long a replica follows before all Sentinels know that it may be promoted.
+/// How long a replica must have been replicating before all Sentinels can be assumed to know it as promotable.
 const FOLLOWED_MIN_MS: u64 = 3_000;
-/// How long a member may contradict the record where no Sentinel is at hand, or after somebody else changed its role: longer
-/// than a Sentinel waits for the replica that it promotes.
+/// How long a server's replication role may differ from the catalog's before its agent corrects it. It applies without a local
+/// Sentinel, or after an outside change of the role. It is longer than a Sentinel waits for the replica that it promotes.
 pub const CONTRADICTION_MAX_MS: u64 = 5_000;
 
 /// The inputs for deciding a member's next step.
@@ -26,15 +26,15 @@ pub const CONTRADICTION_MAX_MS: u64 = 5_000;
 pub struct MemberFacts {
     /// Whether the member is being removed.
     pub leaving: bool,
-    /// Whether the data on disk belongs to an earlier incarnation of the member.
+    /// Whether the data on disk predates the cache node's last rebuild, and so must be discarded.
     pub outdated: bool,
-    /// Whether its engine has no replication, like Memcached.
+    /// Whether the agent does not manage the server's replication: Memcached has none, and a Redis Cluster manages its own.
     pub alone: bool,
-    /// Whether the record names it as primary.
+    /// Whether the catalog names this cache node as its shard's primary.
     pub is_primary: bool,
     /// Where the recorded primary is, when that is another member and has an address.
     pub primary: Option<SocketAddr>,
-    /// Where this member is, once it is known.
+    /// The address of this cache node's server, once it is known.
     pub own: Option<SocketAddr>,
     /// Whether Sentinels watch the shard, and there is a replica that they could promote.
     pub watched: bool,
@@ -42,58 +42,59 @@ pub struct MemberFacts {
     pub coordinated: bool,
     /// Where this zone's Sentinel says that the primary is.
     pub sentinel: Option<SocketAddr>,
-    /// Whether the port of the primary that its engine follows is closed.
+    /// Whether the port of this replica's primary is closed.
     pub primary_dead: bool,
-    /// Whether it may lack writes that it acknowledged: it has served, its engine did not shut down cleanly, and it has not
-    /// copied a primary since.
+    /// Whether the cache node may lack writes that it acknowledged. That is so if it has served, did not shut down cleanly, and has
+    /// not resynced from a primary since.
     pub may_lack: bool,
     /// For a monitored primary that is down with complete data: whether Sentinels know a replica that they could promote
     /// meanwhile.
     pub replaceable: bool,
     /// In cluster mode: the condition that the stopped engine must wait for before it starts, if any (`decide::cluster`).
     pub cluster_waits: Option<&'static str>,
-    /// How long its engine has been down, or the agent has been polling without one.
+    /// How long the cache node's server has been down, or its agent has been running without one.
     pub down_ms: u64,
     /// How long the running engine's replication role has differed from the one in the catalog record.
     pub contradicts_ms: u64,
-    /// How long ago somebody else changed its running engine's role, if anybody did at the record's epoch.
+    /// How long ago the server's replication role was changed from outside, as by a Sentinel. None unless that happened in the
+    /// shard's current failover epoch.
     pub moved_ms: Option<u64>,
     /// The record's `restarts` counter, which is incremented to request a restart.
     pub restarts: u32,
-    /// How long its engine has been due to restart.
+    /// How long a restart of the cache node's server has been pending.
     pub due_ms: u64,
     /// How long at least one replica has been replicating from this member's engine.
     pub followed_ms: u64,
-    /// The engine.
+    /// The state of the cache node's server.
     pub engine: EngineFacts,
 }
 
 /// The engine's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EngineFacts {
-    /// No process.
+    /// The cache server is not running.
     Down,
     /// The engine is running.
     Runs {
         /// The record's `restarts` counter when the engine was started.
         started: u32,
-        /// The primary that it replicates from; none if it is the primary.
+        /// The primary from which the server replicates; none if the server is a primary.
         follows: Option<SocketAddr>,
     },
 }
 
-/// A member's next step.
+/// The next action of a cache node's reconcile loop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemberStep {
     /// Stop the engine, delete its data, and remove the member from the catalog record.
     Leave,
-    /// End the engine and remove the data.
+    /// Stop the cache server and delete its data.
     Discard,
     /// Start, as a replica of this primary, or as a primary.
     Start(Option<SocketAddr>),
-    /// Stop, to be started anew.
+    /// Stop the cache server, so that it is restarted.
     Stop,
-    /// Follow this primary, or lead.
+    /// Become a replica of this primary, or a primary if there is none.
     Replicate(Option<SocketAddr>),
     /// Supervise the running engine.
     Supervise,

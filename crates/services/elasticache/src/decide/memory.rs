@@ -5,7 +5,7 @@
 
 use crate::model::Serverless;
 
-/// Limits are multiples of this, so that they seldom change.
+/// A serverless cache's memory limit is a multiple of this, so that it seldom changes.
 const STEP_BYTES: u64 = 64 << 20;
 /// A cache leaves 1/N of a host's memory free.
 const RESERVE_DIVISOR: u64 = 10;
@@ -15,7 +15,7 @@ const SPARE_DIVISOR: u64 = 4;
 /// The memory of a host, or of its container.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HostMemory {
-    /// All of it.
+    /// The host's total memory.
     pub total_bytes: u64,
     /// The memory that processes can still allocate.
     pub available_bytes: u64,
@@ -43,7 +43,7 @@ pub fn decide_memory(
     let wanted = if spare >= STEP_BYTES {
         (used + spare) / STEP_BYTES * STEP_BYTES
     } else {
-        // A full engine is a little above its limit, which must not raise the limit.
+        // A full server uses slightly more memory than its limit. That excess must not raise the limit.
         used.next_multiple_of(STEP_BYTES)
             .min(granted.unwrap_or(u64::MAX))
     };

@@ -9,19 +9,21 @@ use quorate_base::{NodeId, ZoneName};
 pub struct NodeFacts {
     /// The node.
     pub node: NodeId,
-    /// Whether it renews its session, and is to stay.
+    /// Whether the node is up, and is not being decommissioned.
     pub alive: bool,
     /// Whether it has the engine version that is needed.
     pub has_engine: bool,
-    /// How many members of all caches it runs.
+    /// The number of cache nodes that the host runs, over all caches.
     pub members: usize,
     /// How many primaries the node runs.
     pub primaries: usize,
 }
 
-/// Picks a live node with the engine for a member. Preferences, in order: the requested zone; the zone with the fewest of
-/// `beside` (the shard's other members); the zone with the fewest of `leading` (other shards' primaries, so that no zone holds
-/// most of them); the fewest members; the fewest primaries; the name.
+/// Picks a live host with the required engine for a cache node. Preferences, in order:
+/// - the requested zone
+/// - the zone with the fewest of the shard's other nodes (`beside`)
+/// - the zone with the fewest primaries of other shards (`leading`), so that no zone holds most of them
+/// - the host with the fewest cache nodes, then the fewest primaries, then by name
 #[must_use]
 pub fn decide_placement(
     nodes: &[NodeFacts],

@@ -7,7 +7,8 @@ use std::time::Duration;
 const FEW_MEMBERS: usize = 8;
 const SPREAD_MS: Range<u64> = 1_500..8_000;
 
-/// How long a replica stays down. `placed` counts the node's members of caches in the catalog: when a node starts, none runs yet.
+/// The delay before a replica restarts, which spreads out the full syncs of a host's replicas. `placed` counts the host's cache
+/// nodes in the catalog, since none runs yet when a host starts.
 pub(crate) fn restart_delay(member: &impl Hash, placed: usize) -> Duration {
     if placed <= FEW_MEMBERS {
         return Duration::ZERO;

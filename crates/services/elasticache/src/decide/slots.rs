@@ -22,7 +22,7 @@ pub fn decide_slots(
     if staying.is_empty() {
         return shards.clone();
     }
-    // The shards with the most slots keep the remainder.
+    // If the slots do not divide evenly, the shards that already have the most get one extra slot each.
     staying.sort_by_key(|number| (Reverse(has[number].len()), *number));
     let even = total / staying.len();
     let odd = total % staying.len();

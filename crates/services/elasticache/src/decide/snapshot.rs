@@ -11,25 +11,25 @@ use crate::model::{Cache, MemberNumber, Shard, ShardNumber, Snapshot, Taker};
 
 /// The most attempts at one shard's snapshot.
 pub const ATTEMPTS_MAX: u32 = 4;
-/// The linear backoff after a failure, per attempt made.
+/// The backoff after a failed snapshot attempt, multiplied by the number of attempts made.
 pub const RETRY_AFTER_MS: u64 = 1_000;
-/// How long a member is waited for that could take the snapshot.
+/// How long a snapshot waits for a cache node that is able to take it.
 pub const MEMBER_WAIT_MS: u64 = 600_000;
 
 /// The next step of a snapshot in progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Taking {
-    /// Members are taking it, or none is ready yet.
+    /// Cache nodes are taking the snapshot, or none is ready to yet.
     Wait,
-    /// Record that a member takes this shard's snapshot, or that the member taking it is gone.
+    /// Record that a cache node is assigned to snapshot this shard, or that the assigned node is gone.
     Note(ShardNumber, Taker),
-    /// All shards are in the archive.
+    /// The data of all shards has been uploaded, so the snapshot is complete.
     Complete,
     /// The snapshot cannot be taken, for this reason.
     Fail(String),
 }
 
-/// Decides the next step of a snapshot in progress; `asked` is the member that the order names.
+/// Decides the next step of a snapshot in progress; `asked` is the cache node that the user's request names.
 #[must_use]
 pub fn decide_taking(
     cache: &Cache,
@@ -128,7 +128,7 @@ fn pick_member(
 }
 
 impl Taker {
-    /// The state after this attempt has failed.
+    /// The state of a shard's snapshot after this attempt at it has failed.
     #[must_use]
     pub fn failed(&self, failure: String, now: UnixMillis) -> Taker {
         Taker {

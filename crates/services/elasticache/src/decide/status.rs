@@ -14,12 +14,12 @@ const SENTINELS_MIN: usize = 2;
 pub struct StatusMove {
     /// The status.
     pub to: Status,
-    /// The event's sentence; none where AWS has no event.
+    /// The event's message; none where AWS has no event.
     pub message: Option<&'static str>,
 }
 
-/// The members that do not have their recorded role, or do not run with the current settings. A member on a node that is away is
-/// not one of them: it comes back with its node, or is placed elsewhere.
+/// The cache nodes that do not have their assigned role, or do not run with the current settings. Those on a host that is down are
+/// left out: they return with the host, or are moved.
 #[must_use]
 pub fn unsettled(cache: &Cache, sights: &Sights) -> Vec<(ShardNumber, MemberNumber)> {
     let mut found = Vec::new();
@@ -62,8 +62,8 @@ fn is_settled(
         && member.parameters.generation == generation
 }
 
-/// Whether the Sentinels could promote a replica if the primary were lost: two of them at least know another one, and all
-/// replicas that run. `seen` is what they say, those of nodes that are away left out.
+/// Whether the Sentinels could promote a replica if the primary were lost. At least two Sentinels must each know another Sentinel
+/// and all running replicas. `seen` has the reports of the Sentinels on live hosts.
 #[must_use]
 pub fn is_guarded(cache: &Cache, seen: &[Watched]) -> bool {
     let shards = cache.topology.shards.values();
@@ -104,7 +104,7 @@ pub fn decide_status(cache: &Cache, sights: &Sights, seen: &[Watched]) -> Option
         || !unsettled(cache, sights).is_empty()
         || !is_guarded(cache, seen)
         || awaits_protection(cache, sights);
-    // A cache's creation completes only with all its members, whatever happens to nodes later.
+    // A cache's creation completes only once all of its nodes have run, even if their hosts fail meanwhile.
     let unmade = shards().any(|shard| {
         let mut members = shard.members.values();
         members.any(|member| member.state == MemberState::Placed)

@@ -23,20 +23,21 @@ use crate::model::{
     Cache, CacheKind, EngineState, MemberNumber, MemberReport, MemberState, Shard, Watched,
 };
 
-/// How long after a primary's confirmed crash a successor may be named at once. Sentinels and clusters begin to elect only later.
+/// For this long after a primary's confirmed crash, the controller may promote a replica without an election. Sentinels and Redis
+/// Cluster begin to elect only later.
 pub const AT_ONCE_MS: u64 = 2_000;
 /// A Sentinel `quorum` that can never be reached, so that the Sentinel votes in elections but starts none.
 pub const ONLY_VOTES: u16 = u16::MAX;
-/// How long the other Sentinels leave an election to the first one.
+/// How long the other Sentinels wait before starting an election, so that the preferred one can start it alone.
 const HEAD_START_MS: u64 = 2_000;
 /// How long replicas must be without a primary that was lost during a switchover, before one is promoted.
 const HAND_OVER_LOST_MS: u64 = 3_000;
-/// The wait before a promotion while no Sentinel knows a replica, as after a start of the whole region: the primary's host may
-/// take longer. It also applies where a Sentinel knows one, but elects none.
+/// How long the controller waits before it promotes a replica itself, while no Sentinel knows a replica. That happens after a whole
+/// region starts, when the primary's host may come up late. It also applies if a Sentinel knows a replica but elects none.
 const FORGOTTEN_LOST_MS: u64 = 60_000;
 
-/// The wait before promoting a complete replica, if the primary's host is up but its engine is down and may lack acknowledged
-/// writes. It ends before the primary would lead again (`ELECTION_WAIT_MS`).
+/// How long the controller waits before it promotes a replica with complete data, if the primary crashed and may lack acknowledged
+/// writes. The primary's host must be up. The wait ends before the primary would restart as primary (`ELECTION_WAIT_MS`).
 const WHOLE_LOST_MS: u64 = 20_000;
 const _: () = assert!(WHOLE_LOST_MS + 5_000 < ELECTION_WAIT_MS);
 
@@ -54,7 +55,7 @@ pub fn is_watched(cache: &Cache, shard: &Shard) -> bool {
             .any(|(_, member)| member.state == MemberState::Running)
 }
 
-/// The primary that Sentinels are to watch: none before it has an engine, and while it hands over.
+/// The address of the primary that Sentinels should monitor; none before its server has started, and during a planned switchover.
 #[must_use]
 pub fn primary_to_watch(cache: &Cache, shard: &Shard) -> Option<SocketAddr> {
     let primary = shard.primary_member()?;
@@ -128,8 +129,8 @@ pub fn is_primary_gone(shard: &Shard, reports: &Reports) -> bool {
     report.is_some_and(|report| report.is_none_or(leads_nobody))
 }
 
-/// Chooses a successor when the primary is gone and no Sentinel can elect one. `away_ms`: for how long the primary's node has
-/// been missed; `seen`: what the Sentinels of live nodes say.
+/// Chooses the replica to promote when the primary is gone and no Sentinel can elect one. `away_ms` is how long the primary's host
+/// has been down. `seen` has the reports of the Sentinels on live hosts.
 #[must_use]
 pub fn decide_successor(
     cache: &Cache,
@@ -154,7 +155,8 @@ pub fn decide_successor(
     if let Some(heir) = heir_of_the_dead(shard, reports).filter(|_| handing_over.is_none()) {
         return Some(heir);
     }
-    // Count from the node's loss too: replicas may have lost the primary long before the Sentinels could first elect.
+    // Also wait from the time that the primary's host went down. Replicas may have lost the primary long before the Sentinels could
+    // first hold an election.
     let is_host_there = shard.primary.is_some_and(|to| reports.contains_key(&to));
     if may_elect && !is_host_there && away_ms < FORGOTTEN_LOST_MS {
         return None;
@@ -186,7 +188,8 @@ fn heir_of_the_dead(shard: &Shard, reports: &Reports) -> Option<MemberNumber> {
         .replicas()
         .filter_map(|(number, _)| reports.get(&number));
     let all = replicas.all(|report| report.engine == EngineState::Down || report.primary_lost);
-    // A replica that has not synced from this primary since its start has an offset from another history.
+    // A replica that has not synced from this primary since it started has an offset from another replication stream, which is not
+    // comparable.
     let has_copied = |report: &MemberReport| report.is_whole && report.has_epoch == shard.epoch.0;
     let heir = furthest(shard, reports, |report| {
         report.primary_lost && has_copied(report)
@@ -277,7 +280,7 @@ mod tests {
             (vec![(2, lost(5, 2_999)), (3, lost(9, 3_000))], None),
             (vec![(2, lost(5, 3_000)), (3, linked(9))], None),
             (vec![(2, lost(5, 3_000))], Some(2)),
-            // The primary had already handed over.
+            // The case in which the lost primary had already completed a switchover to node 2.
             (
                 vec![(2, report(EngineState::Leading, 5, None)), (3, lost(9, 1))],
                 Some(2),

@@ -16,17 +16,19 @@ use crate::model::{
     Topology,
 };
 
-/// How long a vote may take: a replica asks for votes after about two seconds, and again only six seconds later; while slots
-/// move, the epoch that it asks for may be past when it asks.
+/// How long the controller waits for a Redis Cluster failover election. A replica requests votes after about two seconds, and
+/// retries only six seconds later. During resharding, its first request may fail on an outdated epoch.
 pub const VOTE_WAIT_MS: u64 = 7_000;
-/// How long a silent member is waited for, if it may have the last copy of a confirmed write. Less than a crashed primary waits.
+/// How long a failover waits for an unresponsive server that may have the last copy of an acknowledged write. It is shorter than a
+/// crashed primary's wait before restarting.
 const LAST_COPY_WAIT_MS: u64 = 20_000;
 
 /// The reports of each shard's members.
 pub type ShardReports = BTreeMap<ShardNumber, Reports>;
 
-/// The first shard whose `takeover` must change, with the new value. A replica is designated if the primary is gone, and an
-/// election lacks a quorum or has failed. The designation is withdrawn when the primary returns.
+/// The first shard whose designated successor (`takeover`) must change, with the new value. A replica is designated to become
+/// primary without a vote if the primary is gone, and an election lacks a quorum or has failed. The designation is withdrawn when
+/// the primary returns.
 #[must_use]
 pub fn decide_takeover(
     topology: &Topology,
@@ -49,7 +51,8 @@ pub fn decide_takeover(
         } else if leads(number, shard) {
             None
         } else if is_durable {
-            // The recorded primary is a candidate too: it has all writes if it had handed over to a member that is gone.
+            // The primary named in the catalog is a candidate too. It has all writes if it had just switched over to a node that
+            // then died.
             let mut able = reports.get(number)?.clone();
             able.retain(|member, _| in_sync(member) || shard.primary == Some(*member));
             successor(shard, &able, 0)
@@ -95,10 +98,10 @@ fn may_promote_now(shard: &Shard, reports: &Reports) -> bool {
     )
 }
 
-/// The most advanced of the members that have complete data and have considered the primary down for long enough. Waits for a
-/// member that may be ahead and has not reported the loss: it notices within two seconds, or still hears the primary.
+/// Chooses the most advanced of the nodes that have complete data and have considered the primary down for long enough. Waits for a
+/// node that may be ahead and has not reported the loss. That node notices within two seconds, or still hears the primary.
 ///
-/// The recorded primary may be a candidate: it was replaced, and its successor was gone before the record heard of it.
+/// The primary named in the catalog may be a candidate: it was replaced, and its successor died before the catalog recorded that.
 fn successor(shard: &Shard, reports: &Reports, lost_ms_min: u64) -> Option<MemberNumber> {
     let runs = |number: &MemberNumber| {
         let member = shard.members.get(number);

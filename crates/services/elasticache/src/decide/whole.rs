@@ -20,8 +20,8 @@ pub fn starts_whole(record: &Member, ended_in_order: bool, is_replica: bool) -> 
     !begins && !may_lack(record, ended_in_order)
 }
 
-/// Whether an engine counts as having complete data from now on, though it may have lost something before: a replica that has
-/// copied its primary, and a primary that the others copy. No other member was promoted with the writes that such a primary lost.
+/// Whether a server's data counts as complete from here on, even if it lost writes before. That holds for a replica that has synced
+/// from its primary, and for a primary that replicas sync from. In the latter case no node with the lost writes was promoted.
 #[must_use]
 pub fn becomes_whole(info: &ServerInfo, is_primary: bool) -> bool {
     match &info.replica {
@@ -40,8 +40,8 @@ pub fn may_be_promoted(could: bool, led: bool, info: &ServerInfo) -> bool {
     }
 }
 
-/// Whether an engine without cluster mode has the writes of the current epoch: it is the recorded primary, or is synced from it.
-/// `primary` is that one's address, if it is another member.
+/// Whether a server without cluster mode has the writes of the shard's current primary: it is that primary, or has synced from it.
+/// `primary` is the primary's address, if that is another server.
 #[must_use]
 pub fn has_its_epoch(info: &ServerInfo, is_primary: bool, primary: Option<SocketAddr>) -> bool {
     match &info.replica {
@@ -53,11 +53,11 @@ pub fn has_its_epoch(info: &ServerInfo, is_primary: bool, primary: Option<Socket
     }
 }
 
-/// The epoch of the cluster whose writes an engine has: its own when it leads, its primary's when it has copied it. Offsets of
-/// different epochs do not compare: a replaced primary may have further, diverged writes.
+/// The Redis Cluster configuration epoch whose writes a server has: its own as a primary, or its primary's once it has synced.
+/// Offsets of different epochs are not comparable: a deposed primary may have further, diverged writes.
 ///
-/// The agent notices a completed sync only at its next poll. A new primary that dies before that may be followed by an engine
-/// without its first writes.
+/// The agent notices a completed sync only at its next poll. If a new primary dies before that, its successor may lack its first
+/// writes.
 #[must_use]
 pub fn copied_epoch(info: &ServerInfo, nodes: &[ClusterNode]) -> Option<u64> {
     let own = nodes.iter().find(|node| node.myself)?;

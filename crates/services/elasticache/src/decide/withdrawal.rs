@@ -1,16 +1,17 @@
-//! Decides whether an unhealthy (withdrawn) node kills, freezes or keeps a primary whose data is only in memory.
+//! Decides whether a host that has declared itself unhealthy kills, freezes or keeps a primary whose data is only in memory.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Withdrawal {
-    /// The quickest failover: replicas see the death at once.
+    /// Kill the primary's process. This gives the quickest failover, since replicas see the death at once.
     Kill,
-    /// The shard fails over as from a silent host. If the successor fails first, this copy can return.
+    /// Suspend the primary's process, so that the shard fails over as from an unresponsive host. If the successor fails first, this
+    /// copy of the data can return.
     Freeze,
     /// Keep the engine running: it may have the last copy of a confirmed write.
     Keep,
 }
 
-/// A shard's replicas, as its primary sees them.
+/// The counts of a shard's replicas, as its primary sees them.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ReplicaCounts {
     pub(crate) placed: usize,

@@ -10,7 +10,7 @@ use crate::model::{Member, MemberNumber, MemberState, Shard};
 pub(crate) enum CopyState {
     /// The member answers, and has every write that it ever confirmed.
     Intact,
-    /// Its engine has ended, or has restarted and not copied its primary since.
+    /// The cache node's server has exited, or has restarted and not resynced from its primary since.
     Lost,
     /// The member does not answer, and may return with its data.
     Silent,
@@ -26,7 +26,7 @@ pub(crate) fn witnesses(shard: &Shard) -> Vec<MemberNumber> {
     elsewhere.map(|(number, _)| number).collect()
 }
 
-/// Whether the furthest replica may lead without delay: it has every confirmed write, or no better copy can return.
+/// Whether the most advanced replica may be promoted without delay: it has every acknowledged write, or no better copy can return.
 pub(crate) fn may_promote(primary: CopyState, witnesses: &[CopyState]) -> bool {
     witnesses.iter().all(|state| *state == CopyState::Intact)
         || (primary != CopyState::Silent && !witnesses.contains(&CopyState::Silent))

@@ -45,9 +45,9 @@ pub struct UserGroup {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum UserStatus {
-    /// In force.
+    /// The user or user group is in effect.
     Active,
-    /// A change is on its way to the engines.
+    /// A change has not reached all cache servers yet.
     Modifying,
     /// Being deleted.
     Deleting,

@@ -21,15 +21,15 @@ pub struct Cache {
     pub kind: CacheKind,
     /// As in `cache-ABCDEFGHIJKLMNOPQRST`; never used again for another cache: folders on nodes are named by it.
     pub resource_id: String,
-    /// When its creation was answered.
+    /// When the cache was created.
     pub created_at: UnixMillis,
     /// The settings in force.
     pub settings: Settings,
     /// The changes that wait for the maintenance window, or (with `apply_now`) for the controller.
     pub pending: PendingChanges,
-    /// Operations that users ordered and that are not carried out yet, oldest first.
+    /// The queued operations that users have requested, such as reboots and failovers, oldest first.
     pub orders: Vec<Order>,
-    /// Whether engines should run or be gone.
+    /// Whether the cache should run or be deleted.
     pub desired: Desired,
     /// `Status` of the group, `CacheClusterStatus` of a cluster.
     pub status: Status,
@@ -47,7 +47,7 @@ pub struct Cache {
     pub inner_password: String,
     /// The snapshot to restore from, until the first member has loaded it.
     pub restore_from: Option<String>,
-    /// Raised with each change of a Memcached cluster's nodes.
+    /// The version of a Memcached cluster's auto discovery list, incremented with each change of its nodes.
     pub configuration_version: u64,
     /// Unused and always empty. Earlier versions cannot read a record without this field.
     pub parameters_applied: String,
@@ -58,7 +58,7 @@ pub struct Cache {
     /// Whether its engines hide CONFIG from clients, as ElastiCache's do: set at creation, if all hosts supported it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hides_config: bool,
-    /// Whether the controller has found its KMS key not enabled, and has said so in an event.
+    /// Whether the controller has found the cache's KMS key disabled, and has emitted an event about it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_key_locked: bool,
 }
@@ -78,7 +78,7 @@ pub enum CacheKind {
 /// Changes that were accepted and are not in force (`PendingModifiedValues`).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingChanges {
-    /// Whether the controller carries them out at once rather than in the maintenance window.
+    /// Whether the pending changes apply at once rather than in the maintenance window.
     pub apply_now: bool,
     /// `CacheNodeType`.
     pub node_type: Option<String>,
@@ -130,14 +130,14 @@ pub enum Order {
     Reboot(ShardNumber, Vec<MemberNumber>),
     /// `TestFailover` of a shard.
     TestFailover(ShardNumber),
-    /// `CreateSnapshot`, under this name, of this shard's member; of replicas where none is named.
+    /// `CreateSnapshot`: take the snapshot with this name from the given cache node, or else from a replica of each shard.
     Snapshot {
-        /// The snapshot's record.
+        /// The snapshot's name.
         name: String,
-        /// The member to take it from.
+        /// The cache node from which to take the snapshot.
         member: Option<(ShardNumber, MemberNumber)>,
     },
-    /// Another member is to lead, without loss (`FAILOVER TO`).
+    /// Make this node its shard's primary, by a lossless switchover (`FAILOVER TO`).
     MakePrimary(ShardNumber, MemberNumber),
     /// Remove these members, as `DecreaseReplicaCount` does.
     Remove(ShardNumber, Vec<MemberNumber>),

@@ -1,4 +1,4 @@
-//! The offer of each node: the cache engines found on the host.
+//! The cache engines that are installed on each host.
 
 use std::fmt;
 
@@ -54,10 +54,11 @@ pub struct Host {
     /// Whether the host has a program that can be a Sentinel (`redis-sentinel` or `valkey-sentinel`).
     #[serde(default)]
     pub sentinel: bool,
-    /// Whether its Sentinels and agents know of caches that hide CONFIG: earlier versions do not.
+    /// Whether the host's release supports caches that hide the `CONFIG` command from clients. Earlier releases do not.
     #[serde(default)]
     pub hides_config: bool,
-    /// Whether its agents support front proxies and durable caches. Earlier versions would drop those settings from records.
+    /// Whether the host's release supports durable caches, and a proxy in front of a cache server. Earlier releases would drop
+    /// those settings from records.
     #[serde(default)]
     pub has_fronts: bool,
     /// The host's memory. Earlier versions, which know no serverless caches, do not report it.

@@ -35,13 +35,13 @@ pub struct ParametersApplied {
     pub has_failed: bool,
     /// The settings that are not passed to the engine, with the reasons.
     pub without_effect: BTreeMap<String, String>,
-    /// The newest revision among the users and the user group that it has loaded; none without a user group.
+    /// The newest catalog revision among the users and the user group that the server has loaded; none without a user group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub users: Option<Revision>,
     /// The TLS mode of the proxy (front) before the engine. None without a front: the engine then listens as it was started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub front: Option<crate::model::Transit>,
-    /// The generation of a serverless cache's settings that it has applied.
+    /// The version of a serverless cache's settings that the server has applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generation: Option<u64>,
 }

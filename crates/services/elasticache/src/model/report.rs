@@ -8,23 +8,24 @@ use quorate_base::Epoch;
 
 use crate::model::{MemberNumber, ShardNumber};
 
-/// One member as its agent sees it. Key among the node's observations: `MemberReport::key`.
+/// A cache node's status, as its host's agent reports it to the controller. Stored under `MemberReport::key` among the host's
+/// reports.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberReport {
     /// The engine's state.
     pub engine: EngineState,
-    /// The shard's epoch that the agent goes by.
+    /// The shard's failover epoch, as the reporting agent knows it.
     pub epoch: Epoch,
     /// The value of the record's `restarts` counter when the engine was started.
     pub started: u32,
     /// Of a replica: its link to the primary.
     pub link: Option<ReplicationLink>,
-    /// Bytes of the replication stream that it has written or applied.
+    /// The server's replication offset: the bytes of the replication stream that it has written or applied.
     pub offset: u64,
-    /// Bytes of memory that it uses.
+    /// The memory that the cache server uses, in bytes.
     pub memory_bytes: u64,
-    /// Of a replica: whether it is without its primary. In a cluster: whether it has all that its primary had, and considers it
-    /// down.
+    /// For a replica: whether it has lost its primary. In cluster mode: whether it considers the primary down, and has all the data
+    /// that the primary had.
     #[serde(default)]
     pub primary_lost: bool,
     /// How long the primary has been lost.
@@ -39,7 +40,7 @@ pub struct MemberReport {
     /// Whether the engine has every write that it ever acknowledged. Agents of earlier versions do not report this.
     #[serde(default)]
     pub is_whole: bool,
-    /// With cluster mode: the newest of the cluster's epochs whose writes it has, as primary or as replica.
+    /// In cluster mode: the newest Redis Cluster configuration epoch whose writes the server has, as primary or as replica.
     #[serde(default)]
     pub has_epoch: u64,
     /// A sentence about the current activity or fault.
@@ -50,52 +51,52 @@ pub struct MemberReport {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EngineState {
-    /// No process.
+    /// The cache server is not running.
     Down,
-    /// Started; it loads what it has, or does not answer yet.
+    /// The cache server has started, but is loading its data or does not answer yet.
     Starting,
-    /// Answers, as a primary or as a standalone node.
+    /// The cache server answers, as a primary or as a standalone node.
     Leading,
-    /// Answers, as a replica.
+    /// The cache server answers, as a replica.
     Following,
 }
 
 /// A replica's link to its primary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicationLink {
-    /// Whether it is up.
+    /// Whether the replication link is up.
     pub up: bool,
-    /// Whether a full copy is being received.
+    /// Whether the replica is receiving a full sync.
     pub copying: bool,
     /// The replica's lag in bytes, as far as it is known.
     pub lag_bytes: Option<u64>,
 }
 
 impl MemberReport {
-    /// The key under which a node's observations hold the report of a member.
+    /// The key of a cache node's status among the reports that its host sends to the controller.
     #[must_use]
     pub fn key(resource_id: &str, shard: ShardNumber, member: MemberNumber) -> String {
         format!("elasticache/{resource_id}/{:04}/{:03}", shard.0, member.0)
     }
 }
 
-/// A node's Sentinels' report on each monitored cache. Key among the node's observations: `WATCH_KEY`.
+/// The status that one host's Sentinels report for each cache that they monitor. Stored under `WATCH_KEY` among the host's reports.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WatchReport {
     /// The Sentinels' view of each cache, by the cache's id.
     pub caches: BTreeMap<String, Watched>,
 }
 
-/// The key under which a node's observations hold its `WatchReport`.
+/// The key of the Sentinels' status among the reports that a host sends to the controller.
 pub const WATCH_KEY: &str = "elasticache/sentinel";
 
 /// One Sentinel's view of one cache.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Watched {
-    /// Other Sentinels that it knows to watch the cache.
+    /// The number of other Sentinels that this Sentinel knows to monitor the cache.
     pub others: u16,
-    /// Replicas that it knows and may promote.
+    /// The number of replicas that the Sentinel knows and may promote.
     pub replicas: u16,
-    /// Whether it considers the primary down.
+    /// Whether the Sentinel considers the primary down.
     pub down: bool,
 }

@@ -14,7 +14,8 @@ pub struct Serverless {
     pub ecpus_per_second: UsageLimit,
     /// The host name that the API reported at creation, if it differs from the endpoint's own address.
     pub host: Option<String>,
-    /// Raised with each modification. Each member records the one that it has applied.
+    /// The version of a serverless cache's settings, incremented with each modification. Each cache node records the version that
+    /// it has applied.
     pub generation: u64,
 }
 

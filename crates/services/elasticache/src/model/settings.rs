@@ -33,7 +33,7 @@ pub struct Settings {
     pub multi_az: bool,
     /// The requested zones, in member order. There may be fewer zones than members.
     pub zones: Vec<ZoneName>,
-    /// The port that was asked for; the endpoint's own port stands in the endpoint table.
+    /// The port that the user requested. The endpoint's actual port may differ, and is in the endpoint's own record.
     pub port_asked: u16,
     /// The authentication of clients.
     pub auth: Auth,
@@ -160,7 +160,7 @@ pub enum Durability {
 }
 
 impl Durability {
-    /// All values.
+    /// All durability settings.
     pub const ALL: [Durability; 4] = [Self::Default, Self::Disabled, Self::Async, Self::Sync];
 
     /// The value's name in AWS's API.
@@ -195,9 +195,9 @@ pub struct LogDelivery {
 /// The destination of a log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogDestination {
-    /// This log group.
+    /// The CloudWatch Logs log group with this name.
     CloudWatchLogs(String),
-    /// This delivery stream.
+    /// The Firehose delivery stream with this name.
     KinesisFirehose(String),
 }
 
@@ -211,7 +211,7 @@ pub enum Auth {
     Token {
         /// The hashes of the one or two accepted tokens, newest first.
         accepted: Vec<TokenHash>,
-        /// When the newest was set.
+        /// When the newest AUTH token was set.
         changed_at: quorate_base::UnixMillis,
         /// Whether clients without a token still get in: the first token came by `ROTATE`.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]

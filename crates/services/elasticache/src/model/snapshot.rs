@@ -22,15 +22,15 @@ pub struct Snapshot {
     pub kind: CacheKind,
     /// The cache's settings at the time.
     pub settings: Settings,
-    /// The snapshot that it is a copy of, while it is being copied and after.
+    /// The snapshot that this one was copied from, if it is a copy.
     pub copied_from: Option<String>,
     /// Whether it is manual or automated.
     pub source: SnapshotSource,
     /// `SnapshotStatus`.
     pub status: SnapshotStatus,
-    /// When it was asked for.
+    /// When the snapshot was requested.
     pub created_at: UnixMillis,
-    /// The object of each shard, with its slots and size in bytes.
+    /// For each shard: its number, its slots, the name of its RDB file in the archive, and that file's size in bytes.
     pub shards: Vec<(ShardNumber, Vec<SlotRange>, String, u64)>,
     /// The current attempt for each shard that is not in `shards` yet, while the snapshot is being taken.
     pub takers: BTreeMap<ShardNumber, Taker>,
@@ -42,17 +42,17 @@ pub struct Snapshot {
     /// When the cache was made.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cache_created_at: Option<UnixMillis>,
-    /// The bucket that it is being exported to.
+    /// The bucket that the snapshot is being exported to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub export_to: Option<String>,
 }
 
-/// The member assigned to snapshot a shard, and its attempt.
+/// An attempt to snapshot one shard, and the cache node that is assigned to make it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Taker {
-    /// The member; none after an attempt that failed, until the next.
+    /// The cache node that takes the snapshot; none between a failed attempt and the next.
     pub member: Option<MemberNumber>,
-    /// Which attempt it is, from 1.
+    /// The number of the attempt at the shard's snapshot, from 1.
     pub attempt: u32,
     /// When the attempt began, or failed.
     pub since: UnixMillis,
@@ -67,7 +67,7 @@ impl Snapshot {
         format!("elasticache/snapshot/{}/{name}", self.resource_id)
     }
 
-    /// The object of one shard.
+    /// The archive object name of one shard's RDB file, for this attempt at the snapshot.
     #[must_use]
     pub fn object(&self, name: &str, shard: ShardNumber, attempt: u32) -> String {
         let folder = self.folder(name);
@@ -90,17 +90,17 @@ pub enum SnapshotSource {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SnapshotStatus {
-    /// Being taken.
+    /// The snapshot is being taken.
     Creating,
-    /// In the archive.
+    /// The snapshot is complete, and can be restored.
     Available,
-    /// A cache is being made from it.
+    /// A cache is being restored from the snapshot.
     Restoring,
-    /// Being copied.
+    /// The snapshot is being copied.
     Copying,
-    /// Being deleted.
+    /// The snapshot is being deleted.
     Deleting,
-    /// It could not be taken; events say why.
+    /// The snapshot could not be taken; events say why.
     Failed,
 }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub enum Status {
     /// Members are being placed and started.
     Creating,
-    /// Serves, and nothing is under way.
+    /// The cache serves clients, and no operation is in progress.
     Available,
     /// A change, a failover or a change of nodes is being carried out.
     Modifying,
@@ -16,9 +16,9 @@ pub enum Status {
     Rebooting,
     /// A snapshot is being taken.
     Snapshotting,
-    /// Everything is being removed.
+    /// The cache is being deleted.
     Deleting,
-    /// It could not be made; events say why.
+    /// The cache could not be created; events say why.
     CreateFailed,
     /// The snapshot from which the cache was to be restored could not be loaded.
     RestoreFailed,

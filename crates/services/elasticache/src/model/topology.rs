@@ -36,7 +36,7 @@ pub struct Topology {
 /// One shard.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shard {
-    /// The slots that it serves, of a cache with cluster mode.
+    /// The hash slots that the shard serves, in cluster mode.
     pub slots: Vec<SlotRange>,
     /// The shard's members, by number.
     pub members: BTreeMap<MemberNumber, Member>,
@@ -44,17 +44,18 @@ pub struct Shard {
     pub primary: Option<MemberNumber>,
     /// Raised with each change of primary; 1 at creation.
     pub epoch: Epoch,
-    /// Sentinel's configuration epoch, or the cluster's, at which `primary` was elected; 0 before the first election. It is also
-    /// incremented for each promotion without an election, and sent to the Sentinels.
+    /// The configuration epoch of Sentinel or Redis Cluster at which the shard's primary was elected; 0 before the first election.
+    /// A promotion without an election also increments it, and the Sentinels are then told.
     pub elected: u64,
-    /// The highest number given to a member.
+    /// The highest number that a node of this shard has been given.
     pub last_member: u16,
     /// The lossless switchover in progress, if any.
     pub coordinated: Option<Coordinated>,
-    /// With cluster mode: the replica that is to lead without a vote, as too many primaries are gone for one.
+    /// In cluster mode: the replica that is to become primary without an election, because too many primaries are down for a
+    /// quorum.
     #[serde(default)]
     pub takeover: Option<MemberNumber>,
-    /// With cluster mode: the slots that it is to serve in the end, while slots move between shards.
+    /// In cluster mode, during resharding: the slots that the shard is to serve afterwards.
     #[serde(default)]
     pub slots_wanted: Option<Vec<SlotRange>>,
     /// Of a durable cache: the replicas that may be promoted.
@@ -62,7 +63,8 @@ pub struct Shard {
     pub in_sync: InSync,
 }
 
-/// The replicas that a durable shard's primary waits for. It adds one after it has begun to wait, and removes one before it stops.
+/// The replicas whose acknowledgements a durable shard's primary waits for. The primary adds a replica only after it has begun to
+/// wait for it, and removes one before it stops waiting.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InSync {
     /// The in-sync replicas, each of which has every acknowledged write.
@@ -85,9 +87,9 @@ pub struct Coordinated {
     pub to: MemberNumber,
     /// The nodes whose Sentinels have stopped monitoring the shard.
     pub released: BTreeSet<NodeId>,
-    /// When it began.
+    /// When the switchover began.
     pub since: UnixMillis,
-    /// Whether a user ordered it as a failover (`TestFailover`): an event then says that it took place.
+    /// Whether a user requested this switchover with `TestFailover`. An event then reports the failover.
     #[serde(default)]
     pub is_test: bool,
 }
@@ -107,31 +109,31 @@ pub struct Member {
     /// The cache cluster's identifier, where a user chose one (`CreateCacheCluster` into a group); else it is made of the
     /// numbers.
     pub cluster_id: Option<String>,
-    /// Where it runs; none until the controller has placed it.
+    /// The host on which this cache node runs; none until the controller has placed it.
     pub node: Option<NodeId>,
-    /// The zone that was asked for it, if any.
+    /// The zone that was requested for this cache node, if any.
     pub zone_asked: Option<ZoneName>,
-    /// When it was asked for.
+    /// When this cache node was requested.
     pub created_at: UnixMillis,
     /// Its lifecycle state.
     pub state: MemberState,
-    /// Where its engine listens, chosen by its node at its first start and kept.
+    /// The address of the cache node's server. Its host chooses it at the first start, and keeps it.
     pub address: Option<SocketAddr>,
     /// The address of the member's own endpoint.
     #[serde(rename = "endpoint_port")]
     pub endpoint: EndpointAddress,
-    /// Incremented to make the node discard the member's data and rebuild it.
+    /// Incremented to make the host discard this cache node's data and rebuild it.
     pub incarnation: u32,
-    /// Raised to have its engine restarted with the current settings.
+    /// Incremented to request a restart of the cache node's server with the current settings.
     pub restarts: u32,
     /// The value of the `restarts` counter when the engine was last started.
     pub started: u32,
-    /// When the controller placed it, or its state last changed.
+    /// When the controller placed this cache node on its host, or the node's state last changed.
     pub since: UnixMillis,
     /// The status of applying the parameter group to its engine.
     #[serde(default, skip_serializing_if = "ParametersApplied::is_default")]
     pub parameters: ParametersApplied,
-    /// Its tags as a cache cluster, once they differ from its group's.
+    /// This node's own tags as a cache cluster, once they differ from its replication group's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tags: Option<Vec<Tag>>,
 }
@@ -140,13 +142,13 @@ pub struct Member {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MemberState {
-    /// Asked for, or placed; its engine has not run yet.
+    /// The cache node is requested or assigned to a host, but its server has not run yet.
     Placed,
-    /// Its engine has responded in the role that the topology assigns.
+    /// The cache node's server has responded in its assigned role.
     Running,
     /// The member is being removed: its node stops it and deletes its data, and then it leaves the record.
     Leaving,
-    /// The node reports that it cannot run; events say why.
+    /// The host reports that the cache node cannot run; events say why.
     Failed,
 }
 
@@ -175,7 +177,7 @@ impl Member {
         }
     }
 
-    /// Its identifier as a cache cluster; `shard` where the group has cluster mode.
+    /// The node's `CacheClusterId` within this replication group. `shard` is given only in cluster mode.
     #[must_use]
     pub fn cluster_id_in(
         &self,
@@ -190,7 +192,7 @@ impl Member {
         }
     }
 
-    /// The zone that it is in, once it is placed.
+    /// The cache node's zone, once it is assigned to a host.
     #[must_use]
     pub fn zone(&self) -> Option<ZoneName> {
         self.node.as_ref().map(NodeId::zone)
@@ -198,7 +200,7 @@ impl Member {
 }
 
 impl Shard {
-    /// The primary's member.
+    /// The shard's primary node.
     #[must_use]
     pub fn primary_member(&self) -> Option<&Member> {
         self.members.get(&self.primary?)

@@ -33,7 +33,8 @@ impl Shard {
         Some(old)
     }
 
-    /// Names a primary where no election was possible. Returns the switchover that this ends, if any.
+    /// Makes this node the shard's primary where no election was possible. Returns the planned switchover that this cancels, if
+    /// any.
     pub fn succeed(&mut self, to: MemberNumber) -> Option<Coordinated> {
         self.lead_unelected(to);
         self.coordinated.take()
@@ -75,8 +76,8 @@ impl Shard {
         self.in_sync.replicas.clear();
     }
 
-    /// Records the replicas that the primary waits for. Refuses once a takeover is designated, as that member must have all
-    /// writes.
+    /// Records the in-sync replicas, whose acknowledgements the primary waits for. Refuses once a replica is designated to take
+    /// over, as that one must have all writes.
     pub fn wait_for(&mut self, replicas: &BTreeSet<MemberNumber>) -> bool {
         if self.takeover.is_some() {
             return false;
@@ -117,8 +118,8 @@ impl Member {
         self.since = now;
     }
 
-    /// Records that the member's engine listens at `listen`, and was started at this `restarts` count. An engine that awaits its
-    /// first full sync (`begins`) is not used yet: it has no data to serve or to lead with.
+    /// Records that the cache node's server listens at `listen`, and was started at this value of the restart counter. If it awaits
+    /// its first full sync (`begins`), the node stays unused: it has no data to serve.
     pub fn runs(&mut self, listen: SocketAddr, restarts: u32, begins: bool, now: UnixMillis) {
         self.address = Some(listen);
         self.started = restarts;

@@ -28,7 +28,7 @@ pub fn family_of(engine: Engine, version: &str) -> Option<String> {
     }
 }
 
-/// Families that AWS has or had. The nearest version can stand in for each.
+/// The parameter group families that AWS has or had. The nearest installed engine version can substitute for each.
 pub const AWS_FAMILIES: [&str; 12] = [
     "memcached1.4",
     "memcached1.5",
@@ -73,8 +73,8 @@ pub fn version_asked(engine: Engine, version: &str, asked: Option<&str>) -> Opti
     Some(format!("{asked}{}", ".0".repeat(missing)))
 }
 
-/// Whether a version can stand in for another one that hosts need not have: an older one of its family, AWS's own 7.1 of Redis,
-/// or Valkey 7.2, which few distributions have.
+/// Whether the installed `version` can substitute for the requested one. It can for an older version of its family, for AWS's own
+/// Redis 7.1, and for Valkey 7.2. Few distributions package the last.
 #[must_use]
 pub fn stands_for(engine: Engine, version: &str, asked: &str) -> bool {
     let is_number = |part: &str| part.parse::<u32>().is_ok();

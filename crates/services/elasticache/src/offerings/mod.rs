@@ -1,7 +1,7 @@
-//! The offer for caches: node types, families, parameters, commands.
+//! The cache offerings: node types, parameter group families, parameters and commands.
 //!
-//! Owns AWS's figures and the rules of parameters. Pure: agents render an engine's configuration with the same functions
-//! that the API answers from.
+//! Owns AWS's figures and the rules of parameters. Pure: agents render an engine's configuration with the same functions that the
+//! API answers from.
 
 mod commands;
 mod effective;

@@ -12,22 +12,22 @@ pub(super) const MEMBERS: usize = 3;
 #[derive(Debug, Clone)]
 pub(super) struct Data {
     pub(super) runs: bool,
-    /// The writes that it has.
+    /// The ids of the writes that the simulated server has in memory.
     pub(super) log: Vec<u32>,
-    /// The writes on disk, which it loads at a start.
+    /// The ids of the writes on the simulated server's disk, which it loads at a start.
     pub(super) disk: Vec<u32>,
-    /// The primary that it replicates from; none if it is the primary.
+    /// The primary from which the simulated server replicates; none if it is a primary.
     pub(super) follows: Option<usize>,
     pub(super) linked: bool,
     /// When the replication link broke. The engine reports that until it has a new link.
     pub(super) unlinked_since: Option<u64>,
     /// Since when the engine's data has been complete, because it synced or served after its start.
     pub(super) whole_since: Option<u64>,
-    /// When it synced from its latest primary.
+    /// When the simulated server synced from its latest primary.
     pub(super) copied_since: u64,
-    /// Whether its agent lets Sentinels promote it.
+    /// Whether the server's agent lets Sentinels promote it.
     pub(super) promotable: bool,
-    /// The simulation steps left until its full sync completes.
+    /// The simulation steps left until the server's full sync completes.
     copying: Option<u64>,
 }
 

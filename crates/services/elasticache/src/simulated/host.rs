@@ -6,9 +6,9 @@ use rand::rngs::StdRng;
 /// Power and network of one host.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Host {
-    /// When it has power again.
+    /// The simulation step at which the host has power again.
     off_until: Option<u64>,
-    /// When it is plugged in again.
+    /// The simulation step at which the host's network is connected again.
     unplugged_until: Option<u64>,
     /// Whether the host and its disk are permanently lost.
     lost: bool,

@@ -20,8 +20,9 @@ fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-/// `SEED=n cargo test -p quorate-elasticache confirmed -- --nocapture` prints one seed's trace; `SEEDS=n` runs more. Returns how
-/// many changes of primary there were without an election.
+/// Runs the simulation for many seeds, and returns how many changes of primary there were without an election.
+///
+/// `SEED=n cargo test -p quorate-elasticache confirmed -- --nocapture` prints one seed's trace; `SEEDS=n` runs more.
 fn keeps_its_promises(run: impl Fn(u64) -> Ran) -> u64 {
     let mut confirmed = 0;
     let mut changes = 0;

@@ -35,7 +35,7 @@ pub(super) trait World {
     fn ledger(self) -> Ledger;
 }
 
-/// The result of one seed.
+/// The result of one simulation run.
 pub(super) struct Ran {
     /// The violated guarantee, if any.
     pub(super) breach: Option<String>,

@@ -281,7 +281,8 @@ async fn a_takeover_leaves_the_lost_primarys_epoch_behind() {
     region.stop().await;
 }
 
-/// Without cluster mode, on hosts whose Sentinels do not run: the primary would otherwise restart with possibly incomplete data.
+/// A replica with complete data is promoted after its primary crashes, without cluster mode and with no Sentinel running. The
+/// primary would otherwise restart with possibly incomplete data.
 async fn a_replica_that_lacks_nothing_leads_where_no_sentinel_can_elect() {
     let region = Region::start().await;
     let mut group = record(1, 1, false);

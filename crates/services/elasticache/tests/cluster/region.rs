@@ -145,7 +145,7 @@ impl Region {
         read.map(|stored| stored.record)
     }
 
-    /// Waits until no member is left, or not even the record.
+    /// Waits until the cache has no nodes left, or its record is removed.
     pub(crate) async fn until_gone(&self) {
         let since = Instant::now();
         let is_left = |cache: Cache| {

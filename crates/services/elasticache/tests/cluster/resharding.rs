@@ -109,7 +109,8 @@ pub(crate) async fn slots_go_on_moving_when_primaries_die() {
     region.stop().await;
 }
 
-/// Slots without an owner, as after the death of a primary that held them briefly, end up at the shard that they are assigned to.
+/// Slots without an owner, as after the death of a primary that held them briefly, are claimed by the shard to which the catalog
+/// assigns them.
 pub(crate) async fn slots_that_nobody_has_come_to_who_is_to_have_them() {
     let region = formed(2, false).await;
     let mut client = region.client();
@@ -149,7 +150,7 @@ pub(crate) async fn slots_that_came_back_are_moved_with_their_keys() {
     region.stop().await;
 }
 
-/// The record says that the first shard has given its last slots away.
+/// Changes the cache's record to say that the first shard has migrated its highest slots away.
 fn note_given(cache: &mut Cache) {
     let first = cache.topology.shards.get_mut(&FIRST).unwrap();
     first.slots[0].last = 7_999;

@@ -15,18 +15,19 @@ use crate::agent::driver::StepError;
 use crate::agent::host::AgentHost;
 use crate::model::{Cache, Shard};
 
-/// How long a replica stays fenced. It outlasts a failover that began just before the primary answered again.
+/// How long a replica is paused so that it acknowledges no writes of a suspected primary. It outlasts a failover that began just
+/// before the primary answered again.
 const FENCED_FOR: Duration = Duration::from_secs(4);
-/// The timeout for fencing a replica. A busy replica must not hold up the failover.
+/// The timeout for pausing a replica before a failover. A busy replica must not hold up the failover.
 const ANSWER_WAIT: Duration = Duration::from_millis(500);
-/// The timeout for the Sentinels to learn a fenced replica's offset. Sentinels rank replicas by their last INFO, which they
-/// request every second.
+/// The timeout for the Sentinels to learn a paused replica's replication offset. Sentinels rank replicas by their last `INFO`,
+/// which they request every second.
 const RANKED_WITHIN: Duration = Duration::from_millis(1_200);
 const POLL_EVERY: Duration = Duration::from_millis(50);
 
 impl AgentHost {
-    /// Waits until the next check of whether the replicas' fence can be lifted. While they are fenced, a new primary has the only
-    /// copy of some writes.
+    /// Waits until the next check of whether the replicas paused for a failover can resume. While they are paused, a new primary
+    /// has the only copy of some writes.
     pub(crate) async fn fence_poll_due(&self) {
         let is_fenced = |at: &Option<Instant>| at.is_some_and(|at| at.elapsed() < FENCED_FOR);
         drop(
@@ -39,9 +40,10 @@ impl AgentHost {
         tokio::time::sleep(POLL_EVERY).await;
     }
 
-    /// Fences this zone's replicas of a silent primary, or renews their fence.
+    /// Pauses this zone's replicas of an unresponsive primary, or extends their pause, so that they acknowledge no more of its
+    /// writes.
     ///
-    /// Returns the fenced replicas' replication offsets.
+    /// Returns their replication offsets.
     pub(super) async fn fence_replicas(
         &self,
         cache: &Cache,
@@ -69,8 +71,8 @@ impl AgentHost {
         offsets
     }
 
-    /// Waits until the Sentinels outside the primary's zone know the offsets of fenced replicas. Over a flapping link, one may
-    /// just have confirmed a write that a replica that was fenced earlier lacks.
+    /// Waits until the Sentinels outside the primary's zone know the final offsets of the replicas that were paused for a failover.
+    /// Over a flapping link, one replica may just have acknowledged a write that an earlier-paused one lacks.
     pub(super) async fn await_ranking(
         &self,
         cache: &Stored<Cache>,
@@ -115,7 +117,7 @@ impl AgentHost {
     ) -> Result<Option<u64>, StepError> {
         let client = self.reach(cache, replica)?;
         let link = client.info().await?.replica;
-        // A replica without a link is fenced too: it connects as soon as the primary resumes.
+        // Pause the replica even if its replication link is down: it reconnects as soon as the primary resumes.
         if link.is_some_and(|link| link.primary == Some(primary)) {
             client.pause_writes(FENCED_FOR).await?;
             self.fenced_at.send_replace(Some(Instant::now()));

@@ -82,7 +82,8 @@ impl AgentHost {
     }
 }
 
-/// Tells a Sentinel of the others. They cannot hear of each other through a primary, because its clients would hear that too.
+/// Tells a Sentinel about the other Sentinels. The usual discovery through the primary's pub/sub is not used, because the cache's
+/// clients would see those messages.
 pub(super) async fn introduce(
     own: &RedisClient,
     master: &WatchedMaster,

@@ -16,7 +16,7 @@ use crate::agent::sentinel::supervisor::SentinelSupervisor;
 use crate::model::{Sentinel, SentinelPasswords};
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);
-/// The record of the passwords that all Sentinels share.
+/// The catalog id of the record with the passwords that all Sentinels share.
 pub(super) const PASSWORDS: &str = "region";
 
 impl SentinelSupervisor {
@@ -90,7 +90,7 @@ impl SentinelSupervisor {
                 None => Txn::new().insert(id, &record),
             };
             match catalog.commit(txn).await {
-                // The node's other Sentinel wrote first.
+                // The host's two Sentinels, for plain and TLS caches, share this record. The other one wrote first, so retry.
                 Err(CatalogError::Conflict { .. }) => {}
                 other => return other.map(|_| ()),
             }

@@ -22,9 +22,9 @@ use crate::model::{Cache, Desired, Shard, ShardNumber, Watched};
 
 /// The longest interval between polls of the Sentinel. It pushes election events itself.
 const POLL_EVERY: Duration = Duration::from_millis(500);
-/// After this long without news, the Sentinel is polled like an idle member.
+/// After this long without a change, the Sentinel is polled at the slow rate of an idle cache node.
 const IDLE_AFTER: Duration = Duration::from_secs(15);
-/// Pause after something failed.
+/// The delay before a failed poll of the Sentinel is retried.
 const RETRY: Duration = Duration::from_millis(500);
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -106,9 +106,9 @@ struct MonitoredCache {
 }
 
 impl MonitoredCache {
-    /// Whether the Sentinel's own finished election is already covered by the catalog, so that it must monitor the cache afresh.
-    /// Until then it keeps trying to publish the result on the engine. This also lets the catalog win if it names another primary
-    /// at the same epoch.
+    /// Whether this Sentinel has finished an election whose epoch the catalog has already reached, so that its monitoring must be
+    /// reset. Until the reset, it keeps trying to publish the result on the server. The reset also lets the catalog win if it names
+    /// another primary at the same epoch.
     fn is_overtaken(&self, master: &WatchedMaster, wanted: &Wanted) -> bool {
         let epoch = master.config_epoch;
         !master.failing_over && epoch > self.elected && epoch <= wanted.elected
@@ -130,8 +130,8 @@ impl SentinelSupervisor {
             if wanted.is_empty() {
                 return self.release().await;
             }
-            // Start at no higher epoch than the other Sentinels: one that is ahead ignores their election, and wins a second one
-            // beside it.
+            // Start the Sentinel at no higher epoch than the other Sentinels. One that is ahead would ignore their election, and
+            // win a second, concurrent one.
             let epoch = wanted.values().map(|wanted| wanted.elected).max();
             self.running = Some(self.start(epoch.unwrap_or(0)).await?);
         }
@@ -196,7 +196,8 @@ impl SentinelSupervisor {
                 && let Some(told) = self.watching.get_mut(&master.name)
             {
                 if master.config_epoch < wanted.elected {
-                    // The Sentinel switches as it would for another Sentinel's election, and tells its clients.
+                    // Announce the catalog's newer primary as if another Sentinel had elected it. This Sentinel then switches to
+                    // it, and notifies its clients.
                     let news = WatchedMaster::told(&master.name, wanted.primary, wanted.elected);
                     introduce(own, &news, &self.others).await?;
                     told.elected = wanted.elected;
@@ -237,8 +238,8 @@ impl SentinelSupervisor {
             if self.watching.contains_key(name) {
                 continue;
             }
-            // A node that has just started may have a stale view. Given a replaced primary, the Sentinel would know only that one
-            // as a replica, and could promote it.
+            // Confirm the primary by a quorum read: a host that has just started may have a stale catalog view. A Sentinel that was
+            // pointed at a deposed primary would know only that server as a replica, and could promote it.
             let newest = self.host.catalog.read::<Cache>(name).await?;
             let newest = newest.and_then(|cache| {
                 let shard = cache.record.topology.shards.get(&wanted.shard)?;
@@ -298,7 +299,8 @@ impl SentinelSupervisor {
         Ok(())
     }
 
-    /// Whether this Sentinel is the one responsible for the cache.
+    /// Whether this Sentinel is the one responsible for the cache. Each host has one for caches with TLS, and one for those
+    /// without.
     fn is_in_charge(&self, cache: &Cache) -> bool {
         cache.settings.transit_encryption == (self.tls == RedisTls::Only)
     }

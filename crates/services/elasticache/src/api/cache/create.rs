@@ -21,13 +21,13 @@ const RESOURCE_ID_LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const RESOURCE_ID_LENGTH: usize = 20;
 const PASSWORD_BYTES: usize = 32;
 
-/// One shard that is to be made: its slots, and the zone asked for each member.
+/// The plan for one shard of a new cache: its slots, and the requested zone of each node.
 pub(crate) struct ShardPlan {
     pub(crate) slots: Vec<SlotRange>,
     pub(crate) zones: Vec<Option<ZoneName>>,
 }
 
-/// A cache that is to be made.
+/// The validated plan of a new cache.
 pub(crate) struct Plan {
     pub(crate) kind: CacheKind,
     pub(crate) settings: Settings,
@@ -89,7 +89,7 @@ impl Plan {
                 ..Shard::default()
             };
             for (number, zone) in (1..).zip(planned.zones) {
-                // A lone node is reached by the main endpoint.
+                // A standalone cache node has no endpoint of its own: it uses the cache's main endpoint.
                 let at = match self.kind {
                     CacheKind::LoneNode => endpoint,
                     _ if self.settings.is_serverless() => endpoint,
@@ -205,7 +205,8 @@ async fn require_free(context: &Context<'_>, id: &str, kind: Kind) -> Result<()>
     Err(ElastiCacheError::AlreadyExists(kind, id.to_owned()))
 }
 
-/// Rewrites the groups and the snapshot that a new cache refers to unchanged, so that their concurrent deletion conflicts.
+/// Returns a transaction that rewrites a new cache's parameter, subnet and user groups and its source snapshot unchanged. A
+/// concurrent deletion of any of them then gets a write conflict.
 async fn hold_references(context: &Context<'_>, cache: &Cache) -> Result<Txn> {
     let parameters = parameter_group::find(context, &cache.settings.parameter_group).await?;
     let (_, subnets) = subnet_group::find(context, &cache.settings.subnet_group).await?;

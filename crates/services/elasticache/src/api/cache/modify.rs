@@ -37,8 +37,8 @@ pub(crate) fn change_settings(context: &Context<'_>, cache: &mut Cache) -> Resul
     Ok(())
 }
 
-/// Makes a new engine version pending; a version of another family takes a parameter group of that family. Returns that parameter
-/// group if the transaction must guard it against concurrent deletion.
+/// Records a requested engine version as a pending change. A version of another family needs a parameter group of that family.
+/// Returns that group if the transaction must guard it against concurrent deletion.
 pub(crate) async fn change_waiting(
     context: &Context<'_>,
     cache: &mut Cache,
@@ -64,7 +64,8 @@ pub(crate) async fn change_waiting(
     change_parameter_group(context, cache, engine, &version).await
 }
 
-/// Makes another version pending, or only changes the reported version if the running one stands in for it.
+/// Records another engine version as a pending change. If the installed version already substitutes for the requested one, only the
+/// version reported to users changes.
 pub(crate) async fn change_version(
     context: &Context<'_>,
     cache: &mut Cache,

@@ -58,7 +58,8 @@ pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
             ));
         }
         for (shard, members) in nodes_named(cluster, &nodes)? {
-            // Switch over first: Sentinels may consider a restarting primary down while it comes back and accepts writes.
+            // Switch over before rebooting a primary. Otherwise Sentinels may fail over from it just as it comes back and accepts
+            // writes.
             cache.orders.extend(hand_over(&cache, shard, &members));
             cache.orders.push(Order::Reboot(shard, members));
         }
@@ -100,7 +101,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
         write(context, txn, name, cluster, cache).await }).await
 }
 
-/// Refuses a cache cluster that has an operation in progress.
+/// Fails unless the cache cluster is available, with no operation in progress.
 pub(super) fn require_available(name: &str, cluster: ClusterRef<'_>) -> Result<()> {
     if cluster.stored.record.status == Status::Available {
         return Ok(());

@@ -71,8 +71,8 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     Ok(vec![shape::to_element(context, &stored)])
 }
 
-/// Checks that the node type can hold each of the snapshot's shards. Each shard of a snapshot is loaded whole before its keys are
-/// spread. A smaller node would evict keys that the group has capacity for.
+/// Checks that the node type can hold each of the snapshot's shards. One node loads a whole shard before resharding spreads its
+/// keys. A smaller node would evict keys that the replication group has capacity for.
 fn check_space(settings: &Settings, snapshot: &Snapshot) -> Result<()> {
     let memory = |of: &Settings| find_node_type(&of.node_type).map(|node| node.maxmemory_bytes);
     let spreads = usize::from(settings.shards) > snapshot.shards.len();
@@ -137,7 +137,8 @@ struct Layout {
     replicas: u16,
     /// Zones of the members, shard by shard; empty where none were asked for.
     zones: Vec<ZoneName>,
-    /// Slots of each shard of the snapshot. A group with cluster mode begins with these, and reshards to the number asked for.
+    /// The slots of each shard of the snapshot being restored. A cluster-mode group starts with these shards, and then reshards to
+    /// the requested number.
     slots: Option<Vec<Vec<SlotRange>>>,
 }
 
@@ -276,8 +277,8 @@ fn is_cluster_mode(
     }
 }
 
-/// Refuses cluster mode before version 7.0, which added a configurable bus port, and shards that keep their replicas without
-/// slots.
+/// Refuses cluster mode before Redis 7.0. That version added two needed features: a configurable bus port, and shards that keep
+/// their replicas while they have no slots.
 fn require_cluster_version(settings: &Settings) -> Result<()> {
     let version = &settings.engine_version;
     if settings.cluster_mode && version_key(version) < version_key(CLUSTER_VERSION_MIN) {

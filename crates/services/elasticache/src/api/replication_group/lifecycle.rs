@@ -50,7 +50,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     .await
 }
 
-/// A cache marked for deletion, with the record of its final snapshot when one is asked for.
+/// Marks a cache for deletion. Returns it with a transaction that creates the record of its final snapshot, if one is requested.
 pub(crate) async fn deleted(
     context: &Context<'_>,
     kind: Kind,

@@ -105,7 +105,7 @@ fn transit(context: &Context<'_>, before: Transit) -> Result<Transit> {
         (true, Some(mode)) => Ok(mode),
         (true, None) if before == Transit::Off => Ok(Transit::Required),
         (true, None) => Ok(before),
-        // Tools send `TransitEncryptionMode` even when encryption is off, or is being switched off.
+        // Client tools send `TransitEncryptionMode` even when encryption is off, or is being switched off.
         (false, _)
             if context.action == "ModifyReplicationGroup" && mode != Some(Transit::Preferred) =>
         {

@@ -172,7 +172,7 @@ fn replicas_of(cache: &Cache, shard: ShardNumber) -> u16 {
     u16::try_from(count).unwrap_or(u16::MAX)
 }
 
-/// The replicas with the highest numbers of each shard that is to have fewer.
+/// For each shard whose replica count is reduced, the replicas to remove: those with the highest numbers.
 fn surplus(context: &Context<'_>, cache: &Cache) -> Result<Vec<(ShardNumber, Vec<MemberNumber>)>> {
     let mut going = Vec::new();
     for (number, (wanted, _)) in wanted(context, cache)? {

@@ -196,7 +196,7 @@ pub(crate) async fn begin_copy(
         snapshot.source = SnapshotSource::Manual;
         snapshot.status = SnapshotStatus::Copying;
         snapshot.created_at = UnixMillis::now();
-        // The agent that makes the copy reads the shards from the source.
+        // The copy starts without shard data. A background task copies the shards from the source snapshot.
         snapshot.shards.clear();
         snapshot.tags = tags::inherited(&tags, snapshot.tags)?;
         table.set(&context.request(), &mut snapshot.settings)?;
@@ -215,7 +215,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     Ok(vec![shape::to_element(context, &id, &snapshot, true)])
 }
 
-/// Marks a snapshot that nobody reads as `deleting`.
+/// Marks a snapshot as `deleting`, unless a copy or a restore is reading it.
 pub(crate) async fn begin_deletion(
     context: &Context<'_>,
     kind: Kind,

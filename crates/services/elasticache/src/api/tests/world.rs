@@ -186,7 +186,7 @@ impl World {
         self.catalog.list().await.unwrap()
     }
 
-    /// Does what controller and agents would: all members run, orders are carried out.
+    /// Simulates the controller and the agents: all of the cache's nodes run, and its queued operations are complete.
     pub(super) async fn settle(&self, id: &str) {
         self.change(id, |cache| {
             cache.status = Status::Available;

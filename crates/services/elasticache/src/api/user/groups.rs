@@ -170,7 +170,7 @@ fn lower(ids: Vec<&str>) -> Vec<String> {
     ids.iter().map(|id| id.to_ascii_lowercase()).collect()
 }
 
-/// The caches whose clients are the group's users.
+/// The caches that use this user group.
 fn users_of<'c>(caches: &'c Caches, group: &str) -> Vec<&'c Stored<Cache>> {
     let of = |auth: &Auth| matches!(auth, Auth::Users(groups) if groups.iter().any(|g| g == group));
     let caches = caches.all().filter(|cache| of(&cache.record.settings.auth));

@@ -26,7 +26,7 @@ struct Region {
     lacking: Vec<(u16, u16)>,
     /// How long the replicas have considered their primary down.
     lost_ms: u64,
-    /// Members whose nodes a new leader of the catalog has not heard yet.
+    /// The cache nodes whose hosts have not yet reported to a newly elected catalog leader.
     unheard: Vec<u16>,
 }
 

@@ -2,12 +2,12 @@
 
 use super::*;
 
-/// A region whose engines do what the records say, except on nodes that are away.
+/// A test region whose cache servers are always in the state that the catalog wants, except on hosts that are down.
 pub(super) struct Region {
     pub(super) catalog: Catalog,
     pub(super) away: BTreeMap<NodeId, Duration>,
     pub(super) down: Vec<MemberNumber>,
-    /// Whether the replicas have lost their primary, and no Sentinel watches.
+    /// Whether the replicas have lost their primary while no Sentinel monitors the cache.
     pub(super) headless: bool,
     /// Whether the catalog's leader is new, and has received no lease renewal yet.
     pub(super) has_new_leader: bool,

@@ -6,7 +6,8 @@ use super::*;
 use crate::decide::fixture;
 use crate::model::Coordinated;
 
-/// Two shards of two members: 1/1, 1/2, 2/1, 2/2, at the fixture's addresses 1, 2, 11, 12. Their engines agree.
+/// A test cluster of two shards with two nodes each, whose servers all have the same view. Nodes 1/1, 1/2, 2/1 and 2/2 have the
+/// fixture's addresses 1, 2, 11 and 12.
 struct World {
     topology: Topology,
     nodes: Vec<ClusterNode>,
@@ -361,7 +362,7 @@ fn a_stopped_primary_has_a_successor_once_the_record_has_a_later_election() {
     assert_eq!(idle, Some(MemberNumber(1)), "it has no slots");
 }
 
-/// A replaced primary's last gossip from its successor may predate the failover. The slots then have no owner in its view.
+/// A deposed primary's last gossip from its successor may predate the failover. In its view, the shard's slots then have no owner.
 #[test]
 fn a_replica_that_knows_no_owner_of_its_slots_has_its_role_and_takes_over() {
     let mut world = World::new((1, 2));

@@ -5,7 +5,7 @@
 pub struct Parameter {
     /// As in `maxmemory-policy`.
     pub name: &'static str,
-    /// Its value where no group sets one.
+    /// The parameter's value where no parameter group sets one.
     pub default: &'static str,
     /// The values that it takes.
     pub kind: ParameterKind,
@@ -13,7 +13,7 @@ pub struct Parameter {
     pub modifiable: bool,
     /// When a change takes effect.
     pub change: ChangeType,
-    /// The first version of the engine that has it; empty if all have it.
+    /// The first engine version that has the parameter; empty if all have it.
     pub since: &'static str,
     /// Whether only Valkey has this parameter.
     pub is_valkeys: bool,

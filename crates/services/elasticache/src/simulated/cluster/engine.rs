@@ -10,7 +10,7 @@ const SILENCE_MAX: u64 = 15;
 /// The number of simulation steps for which a restarted primary refuses clients, since another may have replaced it.
 const REJOIN: u64 = 20;
 
-/// An engine's latest gossip about another one.
+/// The latest cluster gossip that a simulated server has heard about another one.
 #[derive(Debug, Clone, Copy)]
 struct Heard {
     follows: Option<usize>,
@@ -28,7 +28,7 @@ pub(super) struct Server {
     heard: [Heard; MEMBERS],
 }
 
-/// The engines and the bus between them.
+/// The simulated Redis Cluster servers, and the cluster bus between them.
 #[derive(Debug, Clone)]
 pub(super) struct Servers {
     pub(super) all: Vec<Server>,
@@ -95,7 +95,7 @@ impl Servers {
                     let newer =
                         self.all[listener].hear(listener, teller, told, owner == Some(teller));
                     if let Some((owner, heard)) = newer {
-                        // An engine that claims slots is told if another has them at a newer epoch.
+                        // A server that claims slots is corrected if the receiver knows another owner at a newer epoch.
                         let at = self.all[teller].heard[owner].at;
                         self.all[teller].hear(teller, owner, Heard { at, ..heard }, true);
                     }
@@ -144,7 +144,7 @@ impl Servers {
         server.data.turn(Some(successor));
     }
 
-    /// `FAILOVER TAKEOVER`, above every epoch that it knows.
+    /// Simulates `CLUSTER FAILOVER TAKEOVER`: the server becomes primary at an epoch above all that it knows.
     pub(super) fn take_over(&mut self, own: usize) {
         let server = &mut self.all[own];
         let known = server.heard.iter().map(|heard| heard.epoch).max();

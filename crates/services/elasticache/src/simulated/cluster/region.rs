@@ -49,7 +49,7 @@ struct Agent {
     next_poll: u64,
     /// The agent's last view of the catalog record.
     seen: Topology,
-    /// The agent's latest report, and when it was last heard.
+    /// The simulated agent's latest status report, and when the controller last heard from it.
     told: Option<MemberReport>,
     heard: u64,
 }
@@ -114,8 +114,8 @@ impl Region {
         }
     }
 
-    /// Injects a random fault that spares the last copy of confirmed writes. A copy counts once its agent has noticed it, and a
-    /// replaced primary once it has heard of its successor.
+    /// Injects a random fault that spares the last copy of acknowledged writes. A replica counts as a copy once its agent has seen
+    /// it synced. A deposed primary counts once it has learnt of its successor.
     fn fault(&mut self) {
         let member = self.rng.random_range(0..MEMBERS);
         let reached = self.reached();
@@ -173,7 +173,7 @@ impl Region {
         }
     }
 
-    /// Models one poll of `agent::member`. `has_catalog`: it can read and write records.
+    /// Simulates one poll of a cache node's agent. `has_catalog` says whether the agent can reach the catalog.
     fn poll(&mut self, own: usize, has_catalog: bool) {
         if has_catalog && self.rng.random_ratio(7, 10) {
             self.agents[own].seen = self.topology.clone();

@@ -18,7 +18,7 @@ pub(super) struct Agent {
     /// The on-disk marker of a clean shutdown with complete data.
     pub(super) marked_whole: bool,
     pub(super) is_whole: bool,
-    /// The newest epoch of the record whose writes the engine has.
+    /// The newest failover epoch of the shard whose writes the simulated server has.
     pub(super) has_epoch: u64,
     pub(super) started: u32,
     pub(super) down_since: u64,
@@ -35,9 +35,9 @@ pub(super) struct Agent {
     pub(super) next_poll: u64,
     /// The agent's last view of the catalog record.
     pub(super) seen: Cache,
-    /// Where its node's Sentinel says that the primary is.
+    /// The cache node that this host's Sentinel considers the primary.
     pub(super) elected: Option<usize>,
-    /// The agent's latest report, and when it was last heard.
+    /// The simulated agent's latest status report, and when the controller last heard from it.
     pub(super) told: Option<MemberReport>,
     pub(super) heard: u64,
 }

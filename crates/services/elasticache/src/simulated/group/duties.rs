@@ -16,9 +16,9 @@ use crate::model::{EngineState, MemberNumber, Watched};
 use crate::simulated::data::{MEMBERS, number};
 use crate::simulated::world::{LEASE, STEP_MS, World};
 
-/// How long a host stays away before its member is placed elsewhere, in steps.
+/// The number of simulation steps that a host may be down before its cache node moves to another host.
 const REPLACE_AFTER: u64 = 100;
-/// How long a hand-over waits for the Sentinels.
+/// How long a planned switchover waits for the Sentinels to stop monitoring the shard.
 const RELEASE_MAX_MS: u64 = 10_000;
 
 impl Region {
@@ -99,7 +99,7 @@ impl Region {
         };
         let primary_dead = data.runs && !data.linked && data.follows.is_some_and(is_dead);
         let agent = &mut self.agents[own];
-        // Only a replica that was linked has a watch connection to its primary.
+        // Only a replica that has been connected to its primary can detect the primary's death at once.
         agent.primary_dead = primary_dead && agent.promotable;
         if data.runs {
             agent.note_info(data, is_primary, shard.epoch, now);
@@ -290,7 +290,7 @@ impl Region {
         self.replace_lost();
     }
 
-    /// As `controller::replace`: a replica whose host is gone for good begins anew on another one.
+    /// Simulates the controller's replacement of a replica whose host is permanently lost: it starts empty on another host.
     fn replace_lost(&mut self) {
         let now = self.now;
         let clock = self.clock();

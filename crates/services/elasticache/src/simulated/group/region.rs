@@ -216,7 +216,8 @@ impl Region {
         } else if let Some(primary) = shard.primary {
             let member = shard.members.get_mut(&primary).expect("a member");
             member.restarts += 1;
-            // A Sentinel is already down. If it returned right now, it could elect a replica with less data.
+            // Inject or repair no fault for a while. A Sentinel is already down, and could elect a replica with less data if it
+            // returned at this point.
             self.quiet_until = self.now + QUIET;
         }
     }

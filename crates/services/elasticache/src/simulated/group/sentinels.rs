@@ -18,13 +18,13 @@ const INFO_PERIOD: u64 = 10;
 const FRESH: u64 = 20;
 /// How many simulation steps a server may follow the wrong primary before a Sentinel reconfigures it.
 const CONTRADICTION_MAX: u64 = FAILOVER_TIMEOUT;
-/// A replica without a link for ten times `DOWN_AFTER` before its primary was gone is not promoted.
+/// Sentinels do not promote a replica whose link was already down for this long when its primary failed: ten times `DOWN_AFTER`.
 const UNLINKED_MAX: u64 = 10 * DOWN_AFTER;
 
 /// A Sentinel's view of a server.
 #[derive(Debug, Clone, Copy, Default)]
 struct Known {
-    /// When it answered last.
+    /// When the server last answered this Sentinel.
     heard: u64,
     /// When the server last reported its replication state.
     told: u64,
@@ -43,7 +43,7 @@ struct Failover {
     promoted: usize,
 }
 
-/// A Sentinel's monitoring state for the group.
+/// A simulated Sentinel's monitoring state for the replication group.
 #[derive(Debug, Clone)]
 pub(super) struct Watch {
     pub(super) primary: usize,
@@ -54,7 +54,7 @@ pub(super) struct Watch {
     pub(super) quorum: u16,
     known: [Known; MEMBERS],
     failover: Option<Failover>,
-    /// When it last tried to lead a failover, or voted for another one that does.
+    /// When this Sentinel last tried to lead a failover, or voted for another Sentinel to lead one.
     tried: Option<u64>,
 }
 
@@ -62,7 +62,7 @@ pub(super) struct Watch {
 pub(super) struct Sentinel {
     pub(super) runs: bool,
     pub(super) watch: Option<Watch>,
-    /// The newest epoch that it knows, and the newest in which it voted.
+    /// The newest epoch that this Sentinel knows, and the newest in which it voted.
     epoch: u64,
     voted: u64,
 }
@@ -123,7 +123,7 @@ impl Sentinel {
 }
 
 impl Watch {
-    /// Whether it knows the member as a replica that it may promote.
+    /// Whether this Sentinel knows the server as a replica that it may promote.
     pub(super) fn may_promote(&self, member: usize) -> bool {
         self.replicas[member] && self.known[member].promotable
     }

@@ -64,7 +64,8 @@ impl Change<'_> {
                      OnDemandThroughput, WarmThroughput"
                 )));
             }
-            // Apply the GSI's requested throughput, unless this request switched the billing mode and the GSI had none provisioned.
+            // An unchanged throughput is normally refused. After a switch of the billing mode the next arm accepts any value, since
+            // nothing was provisioned before.
             (Billing::Provisioned, Some(units)) if !switched || throughput.read > 0 => {
                 set_provisioned(Owner::Index(name), units, throughput, self.now)?;
             }
