@@ -13,7 +13,7 @@ use crate::tidy::Tree;
 
 const WIDTH: usize = 120;
 
-/// A `model.toml`.
+/// A service's `model.toml`: which of AWS's operations and request parameters to generate code for.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Choices {
@@ -131,7 +131,7 @@ fn input(
         String::from("use quorate_wire::frame::Member;\n\n#[rustfmt::skip]\npub struct Input {\n");
     let mut code = String::from("}\n\nquorate_wire::input! {\n");
     for (name, mut kinds) in types {
-        // Operations may share a name for lists of different things.
+        // Two operations may use one parameter name for lists with different element types. The general JSON type then serves both.
         if kinds.contains("Vec<serde_json::Value>") {
             kinds.remove("Vec<String>");
         }

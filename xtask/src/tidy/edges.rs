@@ -77,7 +77,7 @@ fn check_against(edges: &[(&str, &[&str])], tree: &Tree, report: &mut Report) ->
     Ok(())
 }
 
-/// The place of a crate in [`LAYERS`]; what stands outside (xtask) is above all.
+/// The index of a crate's architectural layer in [`LAYERS`]. A crate outside all layers, such as xtask, is above all.
 fn layer(member: &Member) -> usize {
     LAYERS
         .iter()
@@ -112,7 +112,7 @@ fn member(file: &Source) -> Result<Option<(String, Member)>> {
         return Ok(None);
     };
     if table.contains_key("workspace") {
-        // A package that is a workspace of its own is none of ours: it is built apart.
+        // Skip a package that declares its own workspace: it is built separately.
         return Ok(None);
     }
     let mut imports = BTreeSet::new();

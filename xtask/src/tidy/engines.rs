@@ -1,4 +1,5 @@
-//! Which files may ask what engine they have. All others call a trait, or ask for a fact in `offerings/programs.rs`.
+//! Checks which source files may branch on the database engine. All others must call a trait, or look up a property in
+//! `offerings/programs.rs`.
 
 use super::report::Report;
 use super::tree::Tree;
@@ -11,7 +12,7 @@ const NAMES: [&str; 5] = [
     "Flavour::Mysql",
 ];
 
-/// The engines' own implementations.
+/// The source paths of the engines' own implementations, which may branch on the database engine.
 const IMPLEMENTATIONS: [&str; 4] = [
     "crates/data/mysql/",
     "crates/services/aurora/src/agent/engine/mysql.rs",
@@ -19,7 +20,8 @@ const IMPLEMENTATIONS: [&str; 4] = [
     "crates/services/rds/src/agent/postgres/",
 ];
 
-/// The files that find installations, choose an implementation, or give engines AWS's names.
+/// Further source files that may branch on the database engine: they find installations, choose an implementation, or map engines
+/// to AWS's names.
 const CHOOSERS: [&str; 8] = [
     "crates/edge/views/src/doctor/engines.rs",
     "crates/quorate/src/engines.rs",
@@ -31,7 +33,7 @@ const CHOOSERS: [&str; 8] = [
     "crates/services/rds/src/offerings/programs.rs",
 ];
 
-/// Other ways to tell the SQL engines apart: by protocol, dialect, log or name in the API.
+/// The code patterns that branch on the SQL engine indirectly: by its protocol, dialect, log or name in the API.
 const INDIRECT: [&str; 14] = [
     "Protocol::Postgres",
     "Protocol::Mysql",
@@ -57,7 +59,7 @@ const ADAPTERS: &[&str] = &[
     "services/data-api/",
     "services/insights/",
     "services/rds/src/regions/relay.rs",
-    // These paths choose a wire protocol or dialect, or a client.
+    // These paths choose an engine's wire protocol, SQL dialect or client.
     "proof/",
     "quorate/src/commands/connect/client.rs",
     "quorate/src/console/sql.rs",
@@ -70,7 +72,7 @@ const ADAPTERS: &[&str] = &[
     "data/postgres/",
     "services/rds/src/agent/logs.rs",
     "services/rds/src/monitored.rs",
-    // AWS's API has other names or rules for each engine.
+    // These paths may branch on the engine because AWS's API has other names or rules for each.
     "services/rds/src/api/clusters/restore/from_instance.rs",
     "services/rds/src/api/engines/",
     "services/rds/src/api/proxy/proxies.rs",

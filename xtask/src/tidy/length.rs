@@ -7,7 +7,7 @@ use super::tree::{Source, Tree};
 const FILE_LINES_MAX: usize = 800;
 /// The number of lines from which a file gets a warning.
 const FILE_LINES_POLL: usize = 500;
-/// Lines of `lib.rs` and `mod.rs` that are neither comments, blank, declarations nor imports.
+/// The most lines of code in a `lib.rs` or `mod.rs`, not counting comments, blank lines, module declarations and imports.
 const FRONT_PAGE_LINES_MAX: usize = 60;
 const README_LINES_MAX: usize = 120;
 /// The most lines of a design document: two printed pages.

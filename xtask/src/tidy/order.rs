@@ -3,7 +3,7 @@
 use super::report::Report;
 use super::tree::{Source, Tree};
 
-/// Each service with its modules, from the bottom to the top.
+/// Each service crate with its modules, from the lowest layer to the highest. A module may import only earlier ones.
 #[rustfmt::skip]
 const ORDER: &[(&str, &str)] = &[
     ("aurora", "format decide mount controller agent recovery"),

@@ -13,7 +13,7 @@ const SKIPPED_FOLDERS: [&str; 5] = [
     "__pycache__",
     ".pytest_cache",
 ];
-/// Files by the end of their name, and whole names without one.
+/// The suffixes of the source files that are checked. The next constant lists files that have no suffix.
 const ENDINGS: [&str; 7] = [".rs", ".js", ".toml", ".md", ".py", ".sh", ".yml"];
 const WHOLE_NAMES: [&str; 2] = ["Makefile", "run"];
 

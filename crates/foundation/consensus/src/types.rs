@@ -10,13 +10,14 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::NodeId;
 
-/// A dead process's messages may arrive this late on a busy machine, so within this time they do not prove it alive.
+/// The longest delay of a dead process's last messages on a busy machine. A message that arrives within this time of its death does
+/// not prove it alive.
 pub const ON_ITS_WAY: Duration = Duration::from_millis(500);
 
 /// A voter's number in Raft messages, unique to its node within the region.
 pub type VoterId = u64;
 
-/// The step between the Raft ids of consecutive nodes in one zone. The zone's letter gives the offset within a step.
+/// The difference between the Raft ids of consecutive nodes in one zone. A node's id also adds the rank of its zone's letter.
 const IDS_PER_ORDINAL: u64 = 100;
 
 /// A Raft voter's node and address.
@@ -29,8 +30,8 @@ pub struct Voter {
 }
 
 impl Voter {
-    /// The voter's number in Raft messages: the rank of its zone's letter for a zone's first node, 100 more for each
-    /// one after it. It is in logs on disk, so it never changes for a node.
+    /// The voter's Raft id. It is the rank of the zone's letter for a zone's first node, and 100 more for each later node. Logs on
+    /// disk contain it, so it never changes for a node.
     #[must_use]
     pub fn id(&self) -> VoterId {
         voter_id(&self.node)

@@ -25,7 +25,7 @@ const START_BYTES: usize = 13;
 /// The read buffer size for a journal.
 pub(crate) const BUFFER_BYTES: usize = 256 << 10;
 
-/// Maximum span of sequence numbers in one journal.
+/// The largest plausible difference between two batch sequence numbers in one fjall journal.
 const SEQNOS_MAX: u64 = 1 << 32;
 
 /// The result of parsing at a batch boundary.
@@ -33,7 +33,7 @@ const SEQNOS_MAX: u64 = 1 << 32;
 enum Found {
     /// A batch with a valid checksum.
     Batch { seqno: u64, bytes: u64 },
-    /// No complete batch. Holds the sequence number if one begins here.
+    /// No complete journal batch is here. Holds the sequence number if a torn batch begins here.
     Nothing { seqno: Option<u64> },
 }
 

@@ -28,13 +28,13 @@ pub(crate) struct Extent {
     pub(crate) journal_bytes: u64,
     pub(crate) keyspaces: u64,
     /// The oldest rotated journal file that crash recovery still needs, because it has unflushed rows. None if only the active
-    /// journal is needed, which is stored as that journal's number.
+    /// journal is needed; on disk, that is stored as the active journal's number.
     pub(crate) needed: Option<Needed>,
 }
 
 impl Extent {
-    /// Durably empties the `extent` file, whose recorded journal length becomes invalid when opening the database truncates the
-    /// journal.
+    /// Durably empties the file that records the journal's synced length. That length becomes invalid when opening the database
+    /// truncates the journal.
     pub(crate) fn reset(folder: &Path) -> io::Result<File> {
         let file = File::create(folder.join(NAME))?;
         file.sync_all()?;
@@ -118,7 +118,8 @@ pub(crate) fn check_extent(folder: &Path, synced_below: u64) -> io::Result<()> {
     })
 }
 
-/// Whether the keyspace's list of SSTables is still the version in `needed`. If so, fjall cannot have deleted that journal.
+/// Whether the keyspace's list of SSTables still has the version in `needed`. If so, nothing was flushed since, and fjall cannot
+/// have deleted the journal that `needed` names.
 fn has_version(folder: &Path, needed: Needed) -> io::Result<bool> {
     let current = read_if_there(&folder.join(format!("keyspaces/{}/current", needed.keyspace)))?;
     Ok(current.is_some_and(|current| current.starts_with(&needed.version.to_le_bytes())))

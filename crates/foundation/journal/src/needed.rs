@@ -12,7 +12,8 @@ use fjall::{AbstractTree, Keyspace, KeyspaceCreateOptions};
 
 use crate::inspection::journal;
 
-/// A journal with unflushed rows. It must exist as long as a keyspace's list of SSTables has this version.
+/// A journal file with unflushed rows of one keyspace. The file must exist as long as that keyspace's list of SSTables has the
+/// recorded version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Needed {
     pub(crate) journal: u64,
@@ -20,11 +21,11 @@ pub(crate) struct Needed {
     pub(crate) version: u64,
 }
 
-/// A keyspace's newest row that is not yet in a table. Until it is flushed, it proves that its journal must still exist.
+/// A keyspace's newest row that is not yet in an SSTable. Until it is flushed, the journal file that holds it must still exist.
 pub(crate) struct Witness {
     keyspace: Keyspace,
     seqno: u64,
-    /// The latest version of the keyspace's table list that was found not to contain this row.
+    /// The latest version of the keyspace's list of SSTables that was found not to contain this row.
     version: Option<u64>,
 }
 
@@ -69,8 +70,8 @@ impl Witnesses {
         while let Some((number, witness)) = self.older.front_mut() {
             let version = witness.keyspace.tree.current_version();
             let mut tables = version.iter_tables();
-            // Check that the journal exists too: a compaction may have dropped the tracked row after it was flushed and its
-            // journal deleted.
+            // The tracked row is still unflushed if no SSTable is as new as it, and its journal exists. The second check is needed
+            // because a compaction may have dropped the row after its flush.
             let holds = witness.version == Some(version.id())
                 || (tables.all(|table| table.get_highest_seqno() < witness.seqno)
                     && journal(folder, *number).try_exists()?);

@@ -19,7 +19,7 @@ const CHUNK_REST: Duration = Duration::from_millis(10);
 
 type Open = BTreeMap<PathBuf, Weak<fjall::Database>>;
 
-/// The databases of this process. Their owners lie several layers below the node, which decides when to scrub.
+/// A process-wide registry of open databases. The node decides when to scrub them, but has no direct handle on them.
 static OPEN: Mutex<Open> = Mutex::new(BTreeMap::new());
 
 fn open() -> MutexGuard<'static, Open> {

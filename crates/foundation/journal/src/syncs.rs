@@ -45,8 +45,8 @@ impl Syncs {
             open.insert(number, File::open(journal(folder, number))?);
         }
         let mark = SyncMark::open(folder)?;
-        // Reset the synced mark: new batches may be numbered below it. fjall also spends sequence numbers on tables, and forgets
-        // those at a restart.
+        // Reset the recorded sequence number of the last sync, since new batches may be numbered below it. fjall also spends
+        // sequence numbers on SSTables, and forgets those at a restart.
         mark.write(next)?;
         mark.sync()?;
         let state = State {
@@ -151,7 +151,8 @@ fn open_next(folder: &Path, newest: u64, file: &File) -> io::Result<Option<(u64,
         if let Some(next) = open(newest + 1)? {
             return Ok(Some(next));
         }
-        // Checked last: while this journal exists, no later one has been removed.
+        // Check last that this journal still exists. fjall deletes the oldest first, so no later journal can then have been
+        // deleted.
         if file.metadata()?.nlink() > 0 {
             return Ok(None);
         }

@@ -177,7 +177,7 @@ fn batches_of_all_kinds_are_read_as_fjall_wrote_them() {
         rows.insert("last", "one").unwrap();
         db.sync().unwrap();
     }
-    // A single unreadable batch would make what follows look like damage.
+    // Reopening proves that every kind of batch is parsed: a single unreadable one would make the rest look like corruption.
     let (db, rows) = open(folder.path()).unwrap();
     assert_eq!(rows.get("last").unwrap().unwrap(), "one");
     assert_eq!(db.keyspace_count(), 2);

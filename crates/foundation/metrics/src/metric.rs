@@ -4,26 +4,27 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// The thing that is measured. As in CloudWatch, another set of dimensions is another subject.
+/// The resource that metrics describe: a CloudWatch namespace and dimensions. As in CloudWatch, another set of dimensions is
+/// another resource.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Subject {
-    /// As in `AWS/RDS`.
+    /// The CloudWatch namespace, as in `AWS/RDS`.
     pub namespace: String,
-    /// Values by name.
+    /// The CloudWatch dimensions: values by name.
     pub dimensions: BTreeMap<String, String>,
 }
 
-/// One metric of a subject.
+/// A CloudWatch metric: its namespace, dimensions and name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Metric {
     /// The namespace and dimensions that the metric belongs to.
     pub of: Subject,
-    /// As in `CPUUtilization`.
+    /// The metric's name, as in `CPUUtilization`.
     pub name: String,
 }
 
 impl Subject {
-    /// A subject without dimensions.
+    /// A CloudWatch namespace with no dimensions.
     #[must_use]
     pub fn new(namespace: &str) -> Subject {
         Subject {
@@ -32,7 +33,7 @@ impl Subject {
         }
     }
 
-    /// The subject with one more dimension.
+    /// A copy of this namespace and its dimensions, with one more dimension.
     #[must_use]
     pub fn with(&self, name: &str, value: &str) -> Subject {
         let mut subject = self.clone();
@@ -40,7 +41,7 @@ impl Subject {
         subject
     }
 
-    /// Its metric of this name.
+    /// The metric of this name, in this namespace and with these dimensions.
     #[must_use]
     pub fn metric(&self, name: &str) -> Metric {
         Metric {

@@ -10,7 +10,7 @@ use crate::{Batch, Metric, Series, Slot, Subject, Summary};
 
 /// Maximum buffered data points. Beyond it, as when the metrics store is unreachable, further samples are dropped.
 const SLOTS_MAX: usize = 100_000;
-/// The writer id for values that several processes may report identically, so that they count once.
+/// The writer id for metric values that several processes may report identically. Sharing one id makes them count once.
 const ANY_WRITER: u32 = 0;
 /// How long a data point stays in memory after it was opened, even once stored, so that further samples can join it.
 const OPEN_FOR_S: u64 = 60;
@@ -23,8 +23,8 @@ pub struct Recorder {
 }
 
 struct State {
-    /// This recorder's writer id. It changes whenever a data point is evicted, so that late samples do not overwrite the stored
-    /// one.
+    /// The id under which this process stores its data points. It changes whenever a point is evicted from memory, so that late
+    /// samples do not overwrite the stored point.
     writer: u32,
     slots: BTreeMap<(Metric, u64), Open>,
 }
@@ -48,7 +48,7 @@ impl Default for Recorder {
 }
 
 impl Recorder {
-    /// `minute_s` is the length of a period: 60, or less in tests.
+    /// Creates a metrics recorder. `minute_s` is the length of a period in seconds: 60, or less in tests.
     #[must_use]
     pub fn new(minute_s: u64) -> Recorder {
         Recorder {
@@ -60,7 +60,7 @@ impl Recorder {
         }
     }
 
-    /// The seconds that count as a minute.
+    /// The length of a metrics period in seconds: 60, or less in tests.
     #[must_use]
     pub fn minute_s(&self) -> u64 {
         self.minute_s
@@ -78,7 +78,8 @@ impl Recorder {
         )
     }
 
-    /// Adds one sample to each metric that has a value, for each subject. A figure is a name, a unit and a value.
+    /// Records one sample of each metric in `figures` that has a value, under each of these sets of dimensions. A figure is a name,
+    /// a unit and a value.
     pub fn sample(
         &self,
         subjects: &[Subject],

@@ -21,7 +21,7 @@ pub struct Slot {
 /// The points of one metric.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Series {
-    /// As in `Percent`.
+    /// The CloudWatch unit, as in `Percent`.
     pub unit: String,
     /// The data points, oldest first.
     pub points: BTreeMap<Slot, Summary>,
@@ -47,7 +47,7 @@ impl Series {
         self.points.keys().next_back().map_or(0, |slot| slot.at_s)
     }
 
-    /// The points of its newest period.
+    /// A copy of the series with only the data points of its newest period.
     #[must_use]
     pub fn newest(&self) -> Series {
         let points = self.points.range(

@@ -8,13 +8,13 @@ const BINS_PER_DOUBLING: f64 = 36.0;
 /// Summary statistics of a set of samples.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Summary {
-    /// Their number.
+    /// The number of samples.
     pub count: f64,
-    /// Their sum.
+    /// The sum of the samples.
     pub sum: f64,
-    /// The smallest.
+    /// The smallest sample.
     pub min: f64,
-    /// The largest.
+    /// The largest sample.
     pub max: f64,
     /// A histogram with logarithmic bins, in order. Empty while all samples are equal, or if only their totals are known.
     bins: Vec<(i16, f64)>,

@@ -10,9 +10,9 @@ use crate::permissions::{Circumstances, Permissions, Principal};
 /// Where the values of a key come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Source {
-    /// [`Need::keys`].
+    /// The called service supplies the condition key's values, in [`Need::keys`].
     Request,
-    /// [`Permissions::keys`].
+    /// The condition key's values describe the caller, and are in [`Permissions::keys`].
     Caller,
     Account,
     CalledVia,

@@ -25,11 +25,11 @@ const ELEMENTS: [&str; 9] = [
 /// The place that a policy is attached to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
-    /// A user, group, role or session. It names no principal.
+    /// An identity policy, of a user, group, role or session. It names no principal.
     Identity,
     /// The policy of a table or a secret. An Allow in either it or the caller's policy is enough.
     Resource,
-    /// A KMS key. It must itself allow the caller, or the account.
+    /// A KMS key policy. It must itself allow the caller, or the account.
     Key,
     /// A role's trust policy. Like a KMS key policy, it must itself allow the caller or the account. It names no resource.
     Trust,
@@ -59,7 +59,7 @@ pub(crate) struct Listed<T> {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Statement {
-    /// Its `Sid`, or else its number from 1.
+    /// The policy statement's `Sid`, or else its number from 1.
     pub(crate) label: String,
     pub(crate) denies: bool,
     /// The statement's `AWS` principals. Other kinds are dropped, since no caller is a service or a federated user.

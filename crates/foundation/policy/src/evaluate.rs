@@ -216,7 +216,8 @@ impl<'a> Trial<'a> {
     fn has_action(&self, listed: &Listed<Vec<u8>>, denies: bool) -> bool {
         let matches = |pattern: &Vec<u8>| match self.action.strip_suffix('*') {
             None => glob(pattern, &self.action),
-            // The action is unknown. An Allow must cover the whole service, and a Deny need only touch it.
+            // The required action is unknown, as in `s3:*`. An Allow then matches only if it covers the whole service, and a Deny
+            // if it names any of the service's actions.
             Some(service) => {
                 let covers = [wildcards("*"), wildcards(&self.action)].contains(pattern);
                 covers || (denies != listed.is_negated && pattern.starts_with(service.as_bytes()))
@@ -235,7 +236,7 @@ impl<'a> Trial<'a> {
             .items
             .iter()
             .filter_map(|pattern| pattern.resolve(&self.facts));
-        // A call on a prefix may start if some objects under it could be allowed. Each object is checked later.
+        // A call on an S3 key prefix may start if some objects under the prefix could be allowed. Each object is authorized later.
         if need.is_prefix && denies == listed.is_negated {
             let prefix = need.resource.trim_end_matches('*');
             return patterns.any(|pattern| overlaps(&pattern, prefix)) != listed.is_negated;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::document::Policy;
 use crate::keys::{ConditionKey, KeyPrefix, aws};
 
-/// The part of a call's context that a service cannot supply.
+/// The part of a call's IAM request context that the service cannot supply.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Unknown {
     #[default]
@@ -34,28 +34,29 @@ pub enum Demand {
     NoDeny,
 }
 
-/// The facts that the resource's own region and service must add before a required permission is evaluated.
+/// The IAM context that must be fetched from the resource's own region and service, before a required permission is evaluated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Lookup {
-    /// Its tags, policy and condition keys.
+    /// Fetch the resource's tags, resource policy and condition keys.
     Resource,
-    /// The resource's facts, and the permissions needed on the KMS key of its data.
+    /// Fetch the resource's tags, policy and condition keys, and the permissions needed on the KMS key of its data.
     Data,
 }
 
 /// How much request context a service must supply to evaluate some policies. It may always supply more.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Depth {
-    /// Actions, resources, their policies, and the condition keys that those policies use.
+    /// Evaluation needs only actions, resources, their resource policies, and the condition keys that those policies use.
     #[default]
     Resources,
-    /// Also `dynamodb:LeadingKeys`. Tenants' policies read it for every item, and often nothing else.
+    /// Evaluation also needs `dynamodb:LeadingKeys`. Multi-tenant policies test it for every item, and often nothing else.
     LeadingKeys,
     /// All condition keys.
     Keys,
 }
 
-/// An action on a resource, with the condition keys that the service knows. Regions exchange it as JSON.
+/// An IAM permission that a call requires: an action on a resource, with the condition keys that the service knows. Regions
+/// exchange it as JSON.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Need {
@@ -69,11 +70,12 @@ pub struct Need {
     pub policy: Option<Arc<Policy>>,
     /// Whether the permission needs an explicit Allow.
     pub demand: Demand,
-    /// The lookup that must still complete this permission, if any.
+    /// The context, such as the resource's tags and policy, that must still be fetched before this permission is evaluated.
     pub lookup: Option<Lookup>,
-    /// Whether `resource` ends in a `*` that stands for objects. The service checks each one against a [`Scope`](crate::Scope).
+    /// Whether `resource` is a prefix that ends in `*` and stands for many objects. The service then checks each object against a
+    /// [`Scope`](crate::Scope).
     pub is_prefix: bool,
-    /// `aws:RequestedRegion`, where that is not the call's.
+    /// The value of `aws:RequestedRegion`, if it differs from the called region.
     pub region: Option<String>,
     /// `aws:CalledVia`.
     pub(crate) via: Option<String>,

@@ -6,7 +6,7 @@ use crate::context::{Facts, Key};
 use crate::document::Malformed;
 use crate::need::Depth;
 
-/// The wildcards are bytes that UTF-8 never has, so the value of a variable cannot become one.
+/// The internal byte for the wildcard `*`. It never occurs in UTF-8, so the value of a policy variable cannot act as a wildcard.
 const ANY: u8 = 0xff;
 const ONE: u8 = 0xfe;
 
@@ -17,7 +17,7 @@ enum Piece {
     Variable(Key, Option<String>),
 }
 
-/// A resource, or a value of a condition.
+/// A policy's resource or condition value, which may contain wildcards and policy variables.
 #[derive(Debug, Clone)]
 pub(crate) struct Pattern(Vec<Piece>);
 

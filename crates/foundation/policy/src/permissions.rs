@@ -23,7 +23,7 @@ pub type Named = (String, Arc<Policy>);
 /// Everything about a caller that decides what it may do.
 #[derive(Debug, Clone)]
 pub struct Permissions {
-    /// Its kind.
+    /// The kind of caller: the account's root, a user or a role session.
     pub principal: Principal,
     /// The caller's 12-digit account id.
     pub account: String,
@@ -31,13 +31,13 @@ pub struct Permissions {
     pub arn: String,
     /// `aws:userid`.
     pub id: String,
-    /// Its own policies, and those of its groups.
+    /// The caller's identity policies, including those of its groups.
     pub policies: Vec<Named>,
-    /// Its permissions boundary.
+    /// The caller's permissions boundary.
     pub boundary: Option<Named>,
     /// The policies that were given to `AssumeRole`.
     pub session: Vec<Named>,
-    /// Further condition keys, such as its tags.
+    /// Further condition keys that describe the caller, such as its tags.
     pub keys: Vec<(String, String)>,
 }
 
@@ -57,7 +57,7 @@ impl Permissions {
         }
     }
 
-    /// Whether no policy limits it.
+    /// Whether the caller is the account's root, which no policy limits.
     #[must_use]
     pub fn is_root(&self) -> bool {
         self.principal == Principal::Root

@@ -8,12 +8,12 @@ use crate::pattern::glob;
 /// A statement's `Resource` or `NotResource`, with its variables resolved.
 pub(crate) type Resources = Listed<Vec<u8>>;
 
-/// The resource patterns that limit one caller's action, after actions and conditions are evaluated. The default allows
-/// everything.
+/// The resource patterns on which one caller may take one action, after the policies' actions and conditions are evaluated. The
+/// default allows everything.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scope {
     pub(crate) denied: Vec<Resources>,
-    /// One list for each layer that must allow: identity, boundary and session.
+    /// The allowed resource patterns of each kind of policy that must allow the action: identity, permissions boundary and session.
     pub(crate) allowed: Vec<Vec<Resources>>,
 }
 

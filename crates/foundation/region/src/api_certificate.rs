@@ -27,7 +27,7 @@ const RESERVED: &str = ".quorate.internal";
 pub struct ApiCertificate {
     /// The certificate, then its intermediates.
     pub chain_pem: String,
-    /// Its private key.
+    /// The certificate's private key.
     pub key_pem: String,
 }
 

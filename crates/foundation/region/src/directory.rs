@@ -32,14 +32,15 @@ pub struct Generations {
     pub accepted: u32,
 }
 
-/// The node moves and certificate revocations since a region's tokens were issued.
+/// A region's record of the node address changes and certificate revocations since its join tokens were issued.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Directory {
-    /// Raised by each change.
+    /// Incremented by each change of the node addresses or certificate revocations.
     pub version: u64,
-    /// The nodes' RPC addresses. An unlisted node is at the address in the identity's map.
+    /// The nodes' RPC addresses. An unlisted node is at the address that it had when the join token was issued.
     pub nodes: BTreeMap<NodeId, SocketAddr>,
-    /// Token generations, by the process name in the certificate. All certificates of an unlisted process are accepted.
+    /// The valid generations of each process's join token, by the process name in its certificate. All certificates of an unlisted
+    /// process are accepted.
     pub processes: BTreeMap<String, Generations>,
 }
 
@@ -74,7 +75,7 @@ pub(crate) fn generation_name(process: &str, generation: u32) -> Option<String> 
     (generation > 0).then(|| format!("{GENERATION}{generation}.{process}"))
 }
 
-/// The process name and generation in a certificate.
+/// Extracts the process's name and the generation of its join token from its certificate.
 fn holder(certificate: &CertificateDer<'_>) -> Option<(String, u32)> {
     let certificate = EndEntityCert::try_from(certificate).ok()?;
     let names: Vec<&str> = certificate.valid_dns_names().collect();
@@ -118,7 +119,8 @@ impl KnownDirectory {
         Ok(())
     }
 
-    /// Adopts a directory unless a newer one is known. It takes effect at once, even if saving it fails.
+    /// Adopts a list of node addresses and certificate revocations, unless a newer one is known. It takes effect at once, even if
+    /// saving it fails.
     ///
     /// # Errors
     /// When it cannot be written to its file.
@@ -130,7 +132,8 @@ impl KnownDirectory {
         let Some(file) = file.as_ref() else {
             return Ok(());
         };
-        // Overwrite only an older directory: another process may have saved a newer one meanwhile.
+        // Overwrite the saved addresses and revocations only if they are older: another process may have saved a newer version
+        // meanwhile.
         replace_secret(file, &serde_json::to_vec(directory)?, |present| {
             serde_json::from_slice(present)
                 .map_or(true, |kept: Directory| directory.version > kept.version)
@@ -147,7 +150,7 @@ impl KnownDirectory {
         })
     }
 
-    /// The currently known directory.
+    /// The currently known node addresses and certificate revocations.
     #[must_use]
     pub fn current(&self) -> Directory {
         self.known.borrow().clone()
@@ -236,7 +239,7 @@ mod tests {
         assert_eq!(again.version(), 3);
     }
 
-    /// A CLI command and the running region share one directory file in this way.
+    /// A CLI command and the running region share one file of node addresses and revocations.
     #[test]
     fn several_keep_what_they_learn_in_one_file() {
         let folder = tempfile::tempdir().unwrap();

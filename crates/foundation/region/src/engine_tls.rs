@@ -17,7 +17,7 @@ pub struct EngineIssuer {
 pub struct IssuedCertificate {
     /// The certificate, then the node's intermediate.
     pub chain_pem: String,
-    /// Its private key.
+    /// The certificate's private key.
     pub key_pem: String,
     /// The region's root, which the other side is verified against.
     pub root_pem: String,

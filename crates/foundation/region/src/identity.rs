@@ -62,13 +62,13 @@ impl PeerRole {
 pub struct Identity {
     /// The process's role.
     pub role: PeerRole,
-    /// The region and the nodes it was laid out with.
+    /// The region's name and its initial nodes.
     pub map: RegionMap,
     pub(crate) root_pem: String,
     pub(crate) certificate_pem: String,
     pub(crate) key_pem: String,
     pub(crate) engine_authority: Option<CertificateAuthority>,
-    /// The generation of the process's join token, used to revoke older ones.
+    /// The generation of the process's join token, incremented at each reissue so that older tokens can be revoked.
     #[serde(default)]
     pub generation: u32,
     /// For a join token that sets up a whole host: its gateway's identity and its configuration.
@@ -79,16 +79,16 @@ pub struct Identity {
 /// The parts that a host needs beside its node's identity.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct HostSetup {
-    /// Its gateway's identity.
+    /// The identity of the host's gateway.
     pub gateway: Identity,
-    /// The text of its configuration file.
+    /// The text of the host's configuration file.
     pub config: String,
 }
 
 /// Why an identity cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    /// The text is no token of this kind and version.
+    /// The text is not a join token of a supported version.
     #[error("this is not a valid join token: {0}")]
     Malformed(String),
     /// The file could not be read or written.
@@ -99,7 +99,7 @@ pub enum IdentityError {
         /// The OS error.
         source: std::io::Error,
     },
-    /// The certificates in it cannot be used.
+    /// The identity's certificates cannot be used.
     #[error("the identity's certificates cannot be used: {0}")]
     Tls(String),
 }

@@ -13,16 +13,16 @@ pub struct NodeInfo {
     pub id: NodeId,
     /// Its node-to-node address. Engines listen on the same IP address.
     pub address: SocketAddr,
-    /// Whether it votes in the catalog: the first node of each zone does.
+    /// Whether the node is a Raft voter of the region's catalog. The first node of each zone is.
     pub voter: bool,
 }
 
-/// A region and the nodes it was laid out with. Nodes that joined later are in the catalog.
+/// A region's name and its initial nodes. Nodes that joined later are in the catalog.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegionMap {
     /// The region.
     pub region: RegionName,
-    /// Its nodes.
+    /// The region's initial nodes.
     pub nodes: Vec<NodeInfo>,
 }
 

@@ -347,7 +347,7 @@ async fn on_one_host_calls_leave_tls_once_both_sides_have_proven_themselves() {
         let answer = caller.call::<_, String>(&node, forwarded, "echo", &text, TIMEOUT);
         assert_eq!(answer.await.unwrap(), text);
     }
-    // The forwarded bytes are counted only once their connection has closed.
+    // The test proxy counts the forwarded bytes only once their connection has closed.
     until(|| carried.load(Ordering::SeqCst) > 0).await;
     let carried = carried.load(Ordering::SeqCst);
     assert!(carried < 1 << 16, "{carried} bytes went over TLS");

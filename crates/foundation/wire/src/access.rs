@@ -52,7 +52,7 @@ impl Operation {
         Operation::new(name, if reads { Effect::Read } else { Effect::Change })
     }
 
-    /// An operation whose audit record shows no values.
+    /// An operation whose audit record shows none of its request parameters' values.
     #[must_use]
     pub fn new(name: &str, effect: Effect) -> Operation {
         Operation {
@@ -116,7 +116,7 @@ pub fn with_tagging(need: Need, added: &BTreeMap<String, String>, removed: &[Str
     needs
 }
 
-/// The regions and services that own resources.
+/// The interface for fetching a resource's IAM context from the region and service that own it.
 pub trait Owners: Send + Sync {
     /// Asks the service that owns a resource for the facts, such as tags, that a required permission's [`Lookup`] names. `from` is
     /// the called region. The returned permissions replace this one, and may need lookups too.

@@ -28,7 +28,7 @@ pub trait Operations: Copy + Send + Sync + 'static {
     /// Looks up an operation by name. None if it is not offered.
     fn parse(name: &str) -> Option<Self>;
 
-    /// Its parameters and its effect.
+    /// The operation's request parameter names, and its kind for auditing.
     fn signature(self) -> &'static Signature;
 
     /// AWS's name.

@@ -6,10 +6,10 @@ use crate::model::Signature;
 use crate::query::Params;
 use crate::tags::read_tags;
 
-/// The parameters that name resources, each with the service's kind of resource.
+/// For one API action, the request parameters that name resources for authorization, each with its kind of resource.
 ///
-/// The first parameter of a rule names the action's own resource, and stands for `*` where a request lacks it. An action without
-/// a resource has none.
+/// The first parameter names the action's own resource, and stands for `*` if a request lacks it. An action without a resource has
+/// none.
 pub type Rule<Kind> = Vec<(&'static str, Kind)>;
 
 /// The resources that a request names, with their kinds.

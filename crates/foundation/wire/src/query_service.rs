@@ -41,7 +41,7 @@ pub trait QueryApi: 'static {
     const SIGNING_NAME: &'static str;
     /// The namespace of every answer; its date is the API's version.
     const NAMESPACE: &'static str;
-    /// The actions that it offers.
+    /// The API actions that the service offers.
     type Op: Operations;
     /// The service's handle on one region.
     type Region: Send + Sync;
@@ -56,7 +56,7 @@ pub trait QueryApi: 'static {
         asked: QueryCall<'_, Self::Region>,
     ) -> impl Future<Output = Result<Vec<Element>, Self::Error>> + Send;
 
-    /// As [`Service::needs`].
+    /// The IAM permissions that the call requires, as [`Service::needs`] defines them.
     fn needs(
         asked: QueryCall<'_, Self::Region>,
         depth: Depth,

@@ -30,7 +30,7 @@ pub struct Call {
     pub headers: HeaderMap,
     /// The whole body; its size is bounded by the gateway.
     pub body: Bytes,
-    /// The body as [`Service::needs`] has parsed it.
+    /// The request body, if authorization ([`Service::needs`]) has already parsed it.
     pub decoded: Decoded,
 }
 
@@ -39,7 +39,7 @@ pub struct Call {
 pub struct Decoded(Mutex<Option<Box<dyn Any + Send>>>);
 
 impl Decoded {
-    /// Keeps a request for its handler.
+    /// Caches the parsed request body for the handler.
     pub fn put(&self, request: Box<dyn Any + Send>) {
         *self.0.lock().expect("no holder panics") = Some(request);
     }
@@ -66,9 +66,9 @@ impl Clone for Decoded {
 pub enum Side {
     /// Quorate answers the call.
     Here,
-    /// The forwarded endpoint answers the call.
+    /// The upstream endpoint to which the service is forwarded answers the call.
     There,
-    /// Both Quorate and the forwarded endpoint answer, and their JSON lists of this name are merged.
+    /// Both Quorate and the upstream endpoint answer, and the JSON lists of this name in their responses are merged.
     Both(&'static str),
 }
 

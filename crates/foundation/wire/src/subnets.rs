@@ -11,13 +11,13 @@ pub const OWN_VPC: &str = "vpc-quorate";
 pub struct Subnet {
     /// `SubnetId`.
     pub id: String,
-    /// Its zone, which Quorate's region may lack.
+    /// The subnet's zone, which Quorate's region may lack.
     pub zone: ZoneName,
     /// `VpcId`.
     pub vpc: String,
 }
 
-/// The endpoint to which EC2 is forwarded.
+/// A source of subnet descriptions: the upstream endpoint to which EC2 calls are forwarded.
 pub trait SubnetSource: Send + Sync {
     /// Looks up subnets by id, and omits unknown ones. The error is a message for the client.
     fn describe<'a>(
@@ -27,7 +27,7 @@ pub trait SubnetSource: Send + Sync {
     ) -> Boxed<'a, Result<Vec<Subnet>, String>>;
 }
 
-/// The subnets of a group.
+/// The subnets of a subnet group, with their zones and their VPC.
 #[derive(Debug, Clone)]
 pub struct Placed {
     /// The subnet ids, each with its zone.

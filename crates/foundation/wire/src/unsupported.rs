@@ -1,6 +1,7 @@
 //! Features that AWS has and Quorate lacks, so that their operations do not look like typos.
 
-/// Parts of operations' names, with the advice for them. The first match counts.
+/// A table of unsupported AWS features. Each row has substrings of operation names, and the advice for callers. The first match
+/// counts.
 pub struct Unsupported(&'static [(&'static [&'static str], &'static str)]);
 
 impl Unsupported {

@@ -32,7 +32,7 @@ pub enum SortCondition {
 }
 
 impl SortCondition {
-    /// The values that it compares with.
+    /// The values that the sort key is compared with.
     pub fn values(&self) -> impl Iterator<Item = &AttributeValue> {
         let (first, second) = match self {
             SortCondition::Eq(value)

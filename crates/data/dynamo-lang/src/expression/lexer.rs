@@ -115,9 +115,9 @@ const SYMBOLS: [(&str, Symbol); 14] = [
 pub(crate) struct Token {
     /// The token's kind.
     pub(crate) kind: TokenKind,
-    /// Its first byte.
+    /// The offset of the token's first byte.
     pub(crate) start: usize,
-    /// The byte after its last.
+    /// The offset after the token's last byte.
     pub(crate) end: usize,
 }
 

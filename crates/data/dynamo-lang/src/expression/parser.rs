@@ -297,7 +297,8 @@ impl<'a> Parser<'a> {
             return Ok(After::Expect);
         }
         if !self.tree.is_condition(term) {
-            // An operand in parentheses, to be compared once they are closed.
+            // The term is an operand and not a condition. That is valid only inside parentheses that close here, with a comparison
+            // to follow.
             return match frame {
                 Some(Frame::Paren { .. }) if self.take(Symbol::Close) => self.close(term),
                 _ => Err(self.syntax_error()),

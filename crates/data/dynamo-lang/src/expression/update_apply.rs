@@ -38,7 +38,7 @@ impl Fault {
     }
 }
 
-/// The write to which an action evaluates.
+/// The write that one action of an update expression evaluates to.
 #[derive(Debug)]
 enum Write {
     Put(AttributeValue),

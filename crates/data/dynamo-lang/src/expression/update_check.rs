@@ -48,7 +48,7 @@ enum RawValue {
 #[derive(Debug)]
 struct RawAction {
     section: Section,
-    /// Identifies the action's clause, so that a repeated SET clause differs from the first.
+    /// The position of the action's clause in the update expression, which tells a repeated SET clause from the first.
     occurrence: usize,
     path: Vec<RawStep>,
     value: RawValue,
@@ -250,7 +250,7 @@ fn check_set_operand(section: Section, value: &AttributeValue) -> Result<(), Str
     ))
 }
 
-/// A node's static properties, known without reading an item.
+/// The static properties of a SET value's syntax node, such as its type, that are known without reading an item.
 struct Shape {
     steps: Vec<ValueStep>,
     path: Option<Path>,

@@ -77,7 +77,8 @@ mod tests {
     use crate::Placeholders;
     use crate::json::read_item;
 
-    /// The bytes of an update whose values are a string and a list of 10 bytes, a number of 2 and a set of 4.
+    /// The size that this update expression counts against the item size limit. Its values are a 10-byte string, a 10-byte list, a
+    /// 2-byte number and a 4-byte set.
     fn bytes(text: &str) -> usize {
         let values = r#"{":s":{"S":"0123456789"},":l":{"L":[{"S":"012345"}]},":n":{"N":"1"},":t":{"SS":["ab","cd"]}}"#;
         let names = BTreeMap::from([(String::from("#long"), String::from("b"))]);

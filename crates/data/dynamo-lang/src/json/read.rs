@@ -62,7 +62,7 @@ enum Tag {
     Unknown,
 }
 
-/// AWS's error messages for JSON of the wrong kind. Observed by dynalite's tests against AWS.
+/// AWS's error messages for a JSON value of the wrong type inside an attribute value. Observed by dynalite's tests against AWS.
 struct Words {
     text: &'static str,
     number: &'static str,

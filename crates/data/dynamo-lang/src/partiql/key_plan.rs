@@ -8,7 +8,7 @@ use std::ops::Range;
 use crate::expression::{Comparator, Operand, Step, Test};
 use crate::{AttributeValue, Condition, Item, KeyCondition, SortCondition, ValidationError};
 
-/// How many reads one statement may become.
+/// The most key lookups or queries that one PartiQL statement may expand to.
 const READS_MAX: usize = 50;
 /// Maximum keys joined by OR. No statement is long enough to name more.
 const ALTERNATIVES_MAX: usize = 2_048;
@@ -37,11 +37,12 @@ pub enum KeyPlan {
 /// The one item that a WHERE clause names.
 #[derive(Debug, Clone, PartialEq)]
 pub struct NamedItem {
-    /// Its full key.
+    /// The item's full primary key.
     pub key: Item,
     /// The residual condition on the item.
     pub rest: Condition,
-    /// Key attributes that the clause also requires to equal another value. `rest` holds that test.
+    /// The key attributes that the WHERE clause requires to equal two different values. The second comparison stays in the residual
+    /// condition, `rest`.
     pub doubtful: Vec<String>,
 }
 
@@ -54,7 +55,7 @@ pub enum Naming {
     OneValue,
 }
 
-/// The item that `condition` names by all the attributes of a key; `None` when it does not name just one.
+/// The single item that a PartiQL WHERE clause selects by its full key; `None` if it does not select exactly one.
 #[must_use]
 pub fn named_item<'a>(
     condition: &Condition,

@@ -26,7 +26,7 @@ pub struct Select {
     pub table: String,
     /// The index's name.
     pub index: Option<String>,
-    /// `None` is `*`.
+    /// The selected columns; `None` for `SELECT *`.
     pub columns: Option<Vec<Column>>,
     /// The WHERE clause; one that always holds if there is none.
     pub condition: Condition,

@@ -99,7 +99,7 @@ impl Statement {
         Ok(statement)
     }
 
-    /// The table that it is about.
+    /// The name of the statement's table.
     #[must_use]
     pub fn table(&self) -> &str {
         match self {

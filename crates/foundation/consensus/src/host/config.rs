@@ -96,7 +96,7 @@ pub(crate) const SNAPSHOT_IDLE_MAX: Duration = Duration::from_secs(60);
 pub struct HostConfig {
     /// Encrypts the log and incoming snapshots.
     pub cipher: Cipher,
-    /// Interval between heartbeats (pulses) to each peer.
+    /// The interval between a host's heartbeats to each peer host.
     pub pulse_ms: u64,
     /// The minimum election timeout: how long the leader's host must be silent.
     pub silence_ms_min: u64,
@@ -106,7 +106,7 @@ pub struct HostConfig {
     pub flush_every_entries: u64,
     /// Bytes of a group's entries after which its state machine is flushed.
     pub flush_every_bytes: u64,
-    /// Flushed entries kept, so that a replica that was away a while needs no snapshot.
+    /// The number of Raft log entries kept below the last flush, so that a replica that was briefly down needs no snapshot.
     pub keep_entries: u64,
     /// An artificial apply delay on followers, for observing replication lag.
     pub follower_delay: Duration,
@@ -131,7 +131,7 @@ impl Default for HostConfig {
     }
 }
 
-/// A group's first voters.
+/// The initial voters of a Raft group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Origin {
     /// All initial voters, including this one.

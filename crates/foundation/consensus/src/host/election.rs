@@ -5,14 +5,14 @@ use std::time::Duration;
 use crate::host::clock::BootTime;
 use crate::types::VoterId;
 
-/// A replica's knowledge of its group's leader.
+/// A replica's knowledge of its Raft group's leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Seen {
-    /// This replica leads, or has no vote in the group.
+    /// This replica is the leader or is not a voter, so it never starts an election.
     NotMine,
     /// The group has had no leader since this instant.
     Nobody { since: BootTime },
-    /// The leader has not been a voter since this instant, so it will step down.
+    /// The leader was removed from the Raft voters at this instant, so it will step down.
     Leaving { since: BootTime },
     /// Another replica is the leader.
     Leader {
@@ -33,7 +33,7 @@ pub(crate) struct Patience {
     pub(crate) restart: Duration,
 }
 
-/// Decides whether this replica starts an election. `asked` is when it last did.
+/// Decides whether this replica starts an election. `asked` is when it last started one.
 pub(crate) fn decide_to_campaign(
     seen: &Seen,
     asked: BootTime,

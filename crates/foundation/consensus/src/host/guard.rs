@@ -18,13 +18,13 @@ pub(crate) struct Guard {
     following: Option<LeaderId>,
     promised_until: BootTime,
     lease: Option<(LeaderId, BootTime)>,
-    /// Incremented when the read lease is dropped early, to invalidate the read permits issued under it.
+    /// Incremented when the leader's read lease is dropped early, to invalidate reads that were authorized under it.
     epoch: u64,
 }
 
 impl Guard {
-    /// The state after a restart. Lease promises are not persisted, so a replica that has voted before assumes that it has just
-    /// made one.
+    /// A replica's lease state after a restart. Its promises not to vote against a leader are not persisted. So a replica that has
+    /// voted before assumes that it has just made one.
     pub(crate) fn opened(vote: Option<&Vote>, now: BootTime) -> Guard {
         Guard {
             following: vote.map(|vote| vote.leader_id),
@@ -43,7 +43,8 @@ impl Guard {
         true
     }
 
-    /// How long a vote for `candidate` must wait until this replica's lease promise to its leader expires.
+    /// How long a vote for `candidate` must be delayed, because this replica has promised its leader not to vote during the
+    /// leader's lease.
     pub(crate) fn vote_waits(&self, candidate: LeaderId, now: BootTime) -> Duration {
         if self.following == Some(candidate) {
             return Duration::ZERO;
@@ -51,8 +52,10 @@ impl Guard {
         self.promised_until.since(now)
     }
 
-    /// Call before saving `vote`: lower leaders get no more lease promises. Returns how long the save must wait for the current
-    /// promise to expire. A committed vote need not wait, since a quorum without promises already granted it.
+    /// Call before saving a Raft vote. Leaders below `vote` then get no more promises that this replica will not vote against them.
+    ///
+    /// Returns how long the save must wait for the current promise to expire. A committed vote need not wait, since a quorum
+    /// without such promises already granted it.
     pub(crate) fn begin_vote(&mut self, vote: &Vote, now: BootTime) -> Duration {
         let wait = if vote.committed {
             Duration::ZERO
@@ -78,7 +81,7 @@ impl Guard {
         }
     }
 
-    /// The end and the epoch of the read lease of `leader`, which is this replica.
+    /// The expiry and the generation number of the read lease that this replica holds as `leader`, if any.
     pub(crate) fn lease(&self, leader: LeaderId, now: BootTime) -> Option<(BootTime, u64)> {
         match self.lease {
             Some((holder, until)) if holder == leader && now < until => Some((until, self.epoch)),

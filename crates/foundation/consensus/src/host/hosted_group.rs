@@ -71,7 +71,7 @@ fn late(timeout: Duration) -> GroupError {
 }
 
 impl HostedGroup {
-    /// The group's number.
+    /// The Raft group's id.
     #[must_use]
     pub fn id(&self) -> GroupId {
         self.cell.id
@@ -255,7 +255,7 @@ impl HostedGroup {
         raft.change_membership(wanted.clone(), false)
             .await
             .map_err(write_error)?;
-        // Learners left over from an abandoned membership change.
+        // Remove the learners that an abandoned membership change has left behind.
         let learners: BTreeSet<VoterId> = self.cell.nodes().into_keys().collect();
         let learners: BTreeSet<VoterId> = learners.difference(&wanted).copied().collect();
         if !learners.is_empty() {
@@ -284,8 +284,8 @@ impl HostedGroup {
             if behind.next().is_none() {
                 return Ok(());
             }
-            // Truncate the log's start, so that empty learners get a snapshot. If an earlier leader added them, this log may
-            // still be complete.
+            // Truncate the start of the Raft log, so that empty learners get a snapshot. If an earlier leader added them, this
+            // replica's log may still reach back to its first entry.
             self.cut_beginning().await?;
             tokio::time::sleep(CHANGE_PAUSE).await;
         }
@@ -304,10 +304,10 @@ impl HostedGroup {
         Ok(())
     }
 
-    /// Stops leading a group that this replica is no voter of any more.
+    /// Steps down as leader of a Raft group from whose voters this replica was removed.
     async fn retire(&self, voters: &[Voter]) {
         let cell = &self.cell;
-        // Openraft steps down at its next tick.
+        // Enable openraft's timer: a leader that is no longer a voter steps down only at a tick.
         cell.raft.runtime_config().tick(true);
         cell.give_way(None);
         let matched = self.progress().matched;
@@ -318,8 +318,8 @@ impl HostedGroup {
         }
     }
 
-    /// Tries to transfer leadership to this replica. Writes and reads pause until the followers' lease promises to the old leader
-    /// expire.
+    /// Tries to transfer leadership to this replica. Writes and reads pause until the followers' promises not to vote against the
+    /// old leader expire.
     ///
     /// # Errors
     /// `Unavailable` when it does not lead after `timeout`.

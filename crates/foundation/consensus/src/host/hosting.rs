@@ -36,7 +36,7 @@ use crate::host::way::{self, Way};
 use crate::host::{blocking, proposer, upkeep};
 use crate::types::{Voter, VoterId};
 
-/// Lag within which a learner counts as caught up.
+/// The most Raft log entries by which a learner may lag and still count as caught up.
 pub(crate) const CAUGHT_UP_WITHIN: u64 = 64;
 
 /// Counts of a host's outgoing traffic since its start.
@@ -71,9 +71,11 @@ fn unavailable(e: impl std::fmt::Display) -> GroupError {
     GroupError::Unavailable(e.to_string())
 }
 
-/// Configures openraft without its own timers: this crate starts elections, and host heartbeats show that a leader is alive.
-/// `heartbeat_interval` is how long it waits for an append's answer, `election_timeout_min` for a vote's; by
-/// `election_timeout_max` it refuses votes after each append.
+/// Configures openraft without its own timers: this crate starts elections, and heartbeats between hosts show that a leader is
+/// alive.
+///
+/// So `heartbeat_interval` serves as the timeout of an append, and `election_timeout_min` as that of a vote request. openraft
+/// refuses votes for `election_timeout_max` after each append.
 fn raft_config() -> Config {
     Config {
         heartbeat_interval: APPEND_TIMEOUT_MS,
@@ -428,7 +430,7 @@ fn open_replica(
 ) -> Result<(GroupLog, Mark), GroupError> {
     let log = GroupLog::open(id, own, shared).map_err(unavailable)?;
     if let Err(e) = kept.load(id, machine) {
-        // This is not fatal if the old state is intact: the leader will send another snapshot.
+        // A snapshot that cannot be installed is not fatal if the old state is intact: the leader will send another.
         tracing::error!(group = %id, error = %e, "a stored snapshot cannot be loaded");
     }
     if !machine.is_whole() {

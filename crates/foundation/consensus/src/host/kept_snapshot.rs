@@ -110,7 +110,8 @@ impl KeptSnapshots {
 
     /// Removes the group's stored snapshot. Blocks.
     pub(crate) fn drop_kept(&self, group: GroupId) -> io::Result<()> {
-        // Delete the marker file first: the next start cleans up snapshot data without one.
+        // Delete the marker file that validates the stored snapshot before its data. The next start cleans up data without a
+        // marker.
         for kind in [MARK, BYTES] {
             match std::fs::remove_file(self.path(group, kind)) {
                 Ok(()) => self.sync_folder()?,

@@ -13,7 +13,7 @@ pub(crate) const BUNDLE: &str = "groups.bundle";
 pub(crate) const PIECE: &str = "groups.snapshot-piece";
 pub(crate) const INSTALL: &str = "groups.snapshot-install";
 
-/// A host's heartbeat, with its id and incarnation.
+/// A heartbeat between hosts, with the sender's id and its incarnation, which changes at each process start.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct Pulse {
     pub(crate) from: VoterId,
@@ -41,7 +41,7 @@ pub(crate) enum Ask {
     Append(AppendRequest),
     /// Vote for a candidate.
     Vote(VoteRequest),
-    /// Promise this leader to vote for nobody else for a while.
+    /// Asks a follower to promise this leader not to vote for another candidate for a while, which backs the leader's read lease.
     Confirm(LeaderId),
     /// Asks the leader to step aside, because this voter is about to campaign.
     Yield(Voter),
@@ -56,7 +56,7 @@ pub(crate) enum Answer {
     Refused(String),
     Append(AppendResponse),
     Vote(VoteResponse),
-    /// Success: the lease promise was made, or the leadership transfer request was accepted.
+    /// Success: the follower has promised not to vote against the leader, or the request for a leadership transfer was accepted.
     Done,
 }
 

@@ -98,8 +98,8 @@ impl RaftNetwork<Types> for Peer {
             .synced(rpc.leader_commit)
             .await
             .map_err(|e| unreachable(&e))?;
-        // An empty append only carries the commit index, so send it as a cheap notice. Host heartbeats already show that the
-        // leader is alive.
+        // An empty Raft append only carries the commit index, so send it without waiting for a reply. Heartbeats between the hosts
+        // already show that the leader is alive.
         if rpc.entries.is_empty() && !self.probe.is_wanted() {
             self.post.notice(self.group, rpc, self.notice_delay());
             return Ok(AppendResponse::Success);
@@ -107,8 +107,8 @@ impl RaftNetwork<Types> for Peer {
         let last = rpc.entries.last().map(|entry| entry.log_id);
         match self.post.ask(self.group, Ask::Append(rpc)).await {
             Ok(Answer::Append(answer)) => {
-                // Pause if the commit did not need this follower. openraft sends it nothing until this returns, so its next batch
-                // grows.
+                // Pause if the commit's quorum did not need this follower. openraft sends it nothing until this call returns, so
+                // its next batch of entries grows.
                 if answer.is_success()
                     && self.log.is_busy()
                     && last.is_some_and(|last| self.log.is_committed(last))
@@ -144,8 +144,8 @@ impl RaftNetwork<Types> for Peer {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<VoterId>, StreamingError<Types, Fatal<VoterId>>> {
-        // openraft's snapshot here only says that the state machine is flushed. The real snapshot is taken here, from the current
-        // state, which is no older.
+        // The snapshot that openraft passes has no data: it only says that the state machine is flushed. Take a real one from the
+        // current state, which is no older.
         let sent = tokio::select! {
             sent = self.snapshots.send(self.group, &self.post.peer, vote) => sent,
             closed = cancel => return Err(closed.into()),

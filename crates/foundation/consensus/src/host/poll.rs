@@ -16,8 +16,10 @@ use crate::host::post::Heard;
 use crate::host::types::{LeaderId, Vote};
 use crate::types::VoterId;
 
-/// How long a restarted replica trusts the leader that its log names, without hearing from it. A live leader sends a restarted host
-/// a heartbeat at once. One that restarted too no longer leads, and cannot be re-elected if its disk was rolled back.
+/// How long a restarted replica follows the leader of its saved Raft vote without hearing from it, before it starts an election.
+///
+/// A live leader sends a restarted host a heartbeat at once. A leader that restarted too no longer leads, and cannot be re-elected
+/// if its disk was rolled back.
 const GREETING_WAIT: Duration = Duration::from_secs(4);
 
 /// The replica's role according to openraft's metrics, cached until they change.
@@ -33,7 +35,7 @@ enum Role {
     Follows(VoterId, bool),
 }
 
-/// The action that a poll of the group calls for.
+/// The action that a replica takes after checking whether its Raft group has a live leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Action {
     Rest,
@@ -51,9 +53,10 @@ pub(crate) struct LeaderWatch {
     vote: Vote,
     /// When the replica's role or vote last changed.
     since: BootTime,
-    /// The leader, and the incarnation of its host from which it was heard.
+    /// The Raft leader that this replica last heard from, and the incarnation of that leader's process.
     followed: Option<(LeaderId, u64)>,
-    /// The vote found in the log at startup. Cleared once any leader is heard from, or the leader that it names sends a snapshot.
+    /// The Raft vote found on disk at startup, while its leader is not yet known to be alive. Cleared once any leader is heard
+    /// from, or once that leader's host sends this host a snapshot.
     remembered: Option<Vote>,
     asked: BootTime,
     /// Whether another voter was found to have a longer log since this replica last campaigned.
@@ -106,8 +109,8 @@ impl LeaderWatch {
         }
     }
 
-    /// Records that a host is sending snapshots. If it is this group's remembered leader, keeps trusting it: its first message
-    /// may be queued behind them.
+    /// Records that another host is sending Raft snapshots to this one. If that host was this group's leader before the restart, it
+    /// counts as alive. Its first heartbeat may be queued behind the snapshots.
     pub(crate) fn note_refilling(&mut self, from: VoterId) {
         self.remembered
             .take_if(|vote| vote.leader_id.node_id == from);
@@ -134,7 +137,7 @@ impl LeaderWatch {
         self.outranked
     }
 
-    /// Polls the group. `heard` tells when the host of a voter was last heard.
+    /// Checks whether the Raft group needs an election. `heard` tells when a voter's host was last heard from.
     pub(crate) fn poll(
         &mut self,
         now: BootTime,
@@ -149,7 +152,7 @@ impl LeaderWatch {
         }
         let seen = self.seen(now, heard);
         if matches!(seen, Seen::Leader { gone: None, .. }) && self.quick_tries > 0 {
-            // Stop the quick election retries, which would depose this leader.
+            // The group has a leader, so stop the quick election retries, which would depose it.
             self.quick_tries = 0;
             self.draw_patience();
         }

@@ -37,14 +37,14 @@ pub(crate) struct Counters {
     pub(crate) messages: AtomicU64,
 }
 
-/// When a peer was last heard from, and its incarnation.
+/// When a peer host was last heard from, and the incarnation of its process, which changes at each restart.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Heard {
     pub(crate) at: BootTime,
     pub(crate) incarnation: Option<u64>,
-    /// When this incarnation was first heard from.
+    /// When the peer's current process was first heard from.
     pub(crate) started: BootTime,
-    /// When its process was seen to have ended; none once it is heard again.
+    /// When the peer's process was seen to have exited; none once the peer is heard from again.
     pub(crate) ended: Option<BootTime>,
 }
 
@@ -144,7 +144,7 @@ struct Outgoing {
 enum Waiting {
     /// A caller waits for the response.
     Asker(oneshot::Sender<Result<Answer, CallError>>),
-    /// A commit notice, which has no waiter and is resent if it is lost.
+    /// An empty Raft append that only carries the commit index. Nobody waits for its reply, and it is resent if it is lost.
     Notice(Box<AppendRequest>),
 }
 
@@ -153,10 +153,10 @@ struct Queue {
     waiting: VecDeque<Outgoing>,
     notices: BTreeMap<GroupId, AppendRequest>,
     notices_due: bool,
-    /// Whether queued commit notices are due to be sent, even without other messages to bundle them with.
+    /// Whether the queued commit index updates are due to be sent, even without other messages to batch them with.
     sends_notices: bool,
-    /// Commit notices that were lost. They wait in a separate queue, so that they are resent after a backoff and not in a tight
-    /// loop.
+    /// The commit index updates that were lost. They wait in a separate queue, so that they are resent after a backoff and not in a
+    /// tight loop.
     unheard: BTreeMap<GroupId, AppendRequest>,
     lanes: usize,
 }
@@ -365,8 +365,8 @@ impl Post {
         Ok(answer.answers)
     }
 
-    /// Handles the reply to a commit notice. A refusal triggers real heartbeats, since the follower has another leader or lacks
-    /// entries. A lost notice is resent, since an idle group sends nothing else.
+    /// Handles a follower's reply to a commit index update. A refusal triggers full Raft heartbeats, since the follower has another
+    /// leader or lacks entries. A lost update is resent, since an idle group sends nothing else.
     fn check_notice(
         self: &Arc<Self>,
         group: GroupId,
@@ -465,7 +465,7 @@ fn take_bundle(queue: &mut Queue) -> Vec<Outgoing> {
     if taken.is_empty() && !queue.sends_notices {
         return taken;
     }
-    // Piggyback delayed commit notices on a batch that is being sent anyway.
+    // Piggyback delayed commit index updates on a batch that is being sent anyway.
     while taken.len() < BUNDLE_MESSAGES_MAX
         && let Some((group, append)) = queue.notices.pop_first()
     {

@@ -107,7 +107,8 @@ async fn answer(
             }
             return;
         }
-        // The outcome is unknown once the entry was in the log: a new leader may find it on another replica and commit it.
+        // Report `NotLeader`, a certain failure, only if the entry never reached the Raft log. Otherwise the outcome is unknown: a
+        // new leader may find it on another replica and commit it.
         Ok(Err(ClientWriteError::ForwardToLeader(to))) if !logged.load(Ordering::SeqCst) => {
             GroupError::NotLeader(to.leader_node)
         }

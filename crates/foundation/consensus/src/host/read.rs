@@ -115,8 +115,10 @@ impl Cell {
         }
     }
 
-    /// Confirms leadership with a quorum, whose voters promise not to vote for a while. That gives a lease from before the
-    /// request. During a membership change or after slow replies it gives only one time-limited permit, as ReadIndex does.
+    /// Confirms leadership with a quorum, whose voters promise not to vote for a while. That gives a read lease, counted from
+    /// before the request.
+    ///
+    /// During a membership change or after slow replies, it authorizes only one time-limited read, as Raft's ReadIndex does.
     async fn confirm(self: &Arc<Self>, leader: LeaderId) -> Option<ReadPermit> {
         let membership = self.server().borrow().membership_config.clone();
         let asked = BootTime::now();

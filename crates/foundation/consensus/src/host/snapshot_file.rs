@@ -19,8 +19,8 @@ pub(crate) fn read_snapshot(path: &Path, cipher: &Cipher) -> io::Result<Box<dyn 
     Ok(Box::new(DecryptingReader::new(from, cipher.clone())))
 }
 
-/// A snapshot's bytes. Openraft also handles snapshots that stand for "the state machine is flushed up to here": they have no
-/// file.
+/// The temporary file that holds a Raft snapshot's data. There is no file for openraft's own snapshots, which only mark how far the
+/// state machine is flushed.
 #[derive(Debug, Default)]
 pub(crate) struct SnapshotFile {
     path: Option<PathBuf>,
@@ -44,7 +44,7 @@ impl SnapshotFile {
         Ok((snapshot, EncryptingWriter::new(file, cipher.clone())))
     }
 
-    /// The file, as it lies on the disk.
+    /// Opens the snapshot's file without decrypting it.
     pub(crate) fn open(&self) -> io::Result<File> {
         match &self.path {
             Some(path) => File::open(path),

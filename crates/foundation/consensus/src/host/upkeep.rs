@@ -24,7 +24,8 @@ const COOL_AFTER: Duration = Duration::from_secs(5);
 /// Interval of the cleanup of idle groups' caches, former peers and abandoned transfers.
 const SWEEP_EVERY: Duration = Duration::from_secs(5);
 
-/// While all peers are healthy, a host polls for lost leaders less often: it skips one poll for each this many groups.
+/// While all peers are healthy, a host checks for failed leaders less often. It skips one check per this many Raft groups that it
+/// hosts.
 const GROUPS_PER_SKIP: usize = 16;
 const SKIPS_MAX: usize = 20;
 /// A peer counts as healthy only if it was heard from within this time.
@@ -135,7 +136,7 @@ pub(super) async fn flush(registry: Arc<Registry>, wakeup: Arc<Notify>) {
 }
 
 impl Cell {
-    /// Starts an election, unless this replica's lease promise to its leader still holds.
+    /// Starts an election, unless this replica's promise not to vote during its leader's lease still holds.
     pub(crate) async fn campaign(&self) {
         let another = LeaderId::new(u64::MAX, self.own());
         if !self

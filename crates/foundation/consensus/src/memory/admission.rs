@@ -16,7 +16,7 @@ use crate::log::LogStore;
 use crate::memory::record::{Birth, Memory, Recognition, Standing, Verdict, decide_standing};
 use crate::types::{Raft, StorageError, Voter, VoterId};
 
-/// Backoff before an admission request to the other voters is retried.
+/// The backoff before a voter with an empty Raft log asks the other voters again to let it join.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Timeout for another voter's response.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -29,7 +29,7 @@ const RECOGNIZE: &str = "raft.recognize";
 const REMOVE: &str = "raft.remove";
 const ADMIT: &str = "raft.admit";
 
-/// An admission request: the requesting voter, and the random id of its log.
+/// A request by a voter with an empty Raft log to join its group: the voter, and the random id of its new log.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Question {
     voter: Voter,
@@ -40,11 +40,11 @@ struct Question {
 #[derive(Debug, Serialize, Deserialize)]
 enum Change {
     Made,
-    /// The voter that was asked does not lead, or found no quorum.
+    /// The voter that was asked for the membership change is not the leader, or found no quorum.
     NotHere(String),
 }
 
-/// Decides whether a voter may take part, and readmits one that has lost its log.
+/// Decides whether a voter may take part in its Raft group, and re-adds one that has lost its log.
 #[derive(Clone)]
 pub(crate) struct Admission {
     /// The voter's log. None after shutdown, so that pending RPC handlers do not keep it open.
@@ -52,12 +52,13 @@ pub(crate) struct Admission {
     caller: Arc<Caller>,
     memory: Arc<Mutex<Memory>>,
     takes_part: Arc<watch::Sender<bool>>,
-    /// See `GroupConfig::had_log`. If all logs were damaged, an empty group must not take their place.
+    /// Whether this voter has set a damaged Raft log aside (`GroupConfig::had_log`). If all voters' logs were damaged, they must
+    /// not bootstrap an empty group.
     had_log: bool,
 }
 
 impl Admission {
-    /// Reads or creates the voter's record of its log's id and its standing in the group.
+    /// Reads or creates the voter's record of its Raft log's random id, and of whether it may take part in the group.
     pub(crate) fn open(
         store: LogStore,
         caller: Arc<Caller>,
@@ -115,8 +116,8 @@ impl Admission {
         Ok(())
     }
 
-    /// Waits until this voter may take part: either as a founder, or after the group has removed its earlier incarnation, whose
-    /// log was lost.
+    /// Waits until this voter may take part in its Raft group. Either it bootstraps the group with the others, or it has lost its
+    /// log and the group has removed it.
     pub(crate) async fn settle(&self, own: &Voter, others: &[Voter]) -> Result<(), StorageError> {
         let question = self.question(own);
         let mut rounds = 0;
@@ -207,7 +208,7 @@ impl Admission {
             .map_err(|e| e.to_string())
     }
 
-    /// Registers the RPC handlers for other voters' admission requests.
+    /// Registers the RPC handlers through which voters with an empty Raft log ask to join the group.
     pub(crate) fn route(&self, raft: &Raft, router: &mut Router) {
         let admission = self.clone();
         router.on(RECOGNIZE, move |who, question: Question| {
@@ -260,8 +261,8 @@ async fn within(change: impl Future<Output = Result<(), String>>) -> Change {
     }
 }
 
-/// Removes `voter` from the Raft membership. That needs all remaining voters, since one of them may have formed a quorum with it
-/// alone.
+/// Removes `voter`, which has lost its log, from the Raft membership. That needs all remaining voters, since one of them may have
+/// formed a quorum with it alone.
 async fn remove(raft: &Raft, voter: &Voter) -> Result<(), String> {
     let change = ChangeMembers::RemoveVoters(BTreeSet::from([voter.id()]));
     raft.change_membership(change, false)

@@ -18,12 +18,12 @@ use crate::types::VoterId;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Birth(pub(crate) u64);
 
-/// A voter's admission state in its Raft group.
+/// Whether a voter may take part in its Raft group, given that it may have lost an earlier log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Standing {
     /// The voter's log is empty, and it does not know yet whether it had an earlier one.
     Unsure,
-    /// The voter co-founded the group. Holds the other founders' log ids.
+    /// The voter bootstrapped the Raft group together with the others. Holds the random ids of their logs.
     Founder(BTreeMap<VoterId, Birth>),
     /// The voter lost its log, and the group has removed it. It rejoins as a new voter.
     Removed,
@@ -31,17 +31,17 @@ pub(crate) enum Standing {
     Member,
 }
 
-/// A voter's persistent record of its log's id and its standing in the group.
+/// A Raft voter's persistent record of its log's random id, and of whether it may take part in the group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Memory {
     pub(crate) birth: Birth,
     pub(crate) standing: Standing,
 }
 
-/// The reply to a voter that asks whether it is known under another log id.
+/// The reply to a Raft voter with an empty log, which asks whether the group knows an earlier log of it. Each log has a random id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Recognition {
-    /// No other log of the asking voter is known. Holds the replying voter's own log id.
+    /// No earlier Raft log of the asking voter is known. Holds the random id of the replying voter's own log.
     NoOther(Birth),
     /// The group knows the requesting voter under another log id, so that voter has lost its log.
     Another,
@@ -50,9 +50,9 @@ pub(crate) enum Recognition {
 /// The conclusion that a voter with an empty log draws from all others' answers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// Not all have answered.
+    /// Not all other voters have answered yet.
     Wait,
-    /// This voter never had an earlier log, so it co-founds the group. Holds the other voters' log ids.
+    /// This voter never had an earlier Raft log, so it bootstraps the group with the others. Holds the random ids of their logs.
     Founder(BTreeMap<VoterId, Birth>),
     /// This voter has lost an earlier log.
     Forgot,
@@ -74,7 +74,7 @@ impl Memory {
         self.standing != Standing::Unsure
     }
 
-    /// Whether this voter knows of a log of `voter` other than the one with this birth id.
+    /// Whether this voter knows an earlier Raft log of `voter`, that is, one whose random id differs from `birth`.
     pub(crate) fn recognize(&self, voter: VoterId, birth: Birth) -> Recognition {
         match &self.standing {
             Standing::Unsure => Recognition::NoOther(self.birth),
@@ -158,7 +158,7 @@ mod tests {
         assert!(!Memory::first(ONE, true).takes_part());
     }
 
-    /// A model of three voters that run the admission protocol in any order, and sometimes lose their disks.
+    /// A model of three Raft voters that check in any order whether they have lost a log, and that sometimes lose their disks.
     struct World {
         random: StdRng,
         voters: BTreeMap<VoterId, Memory>,

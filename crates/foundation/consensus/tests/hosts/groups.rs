@@ -146,7 +146,8 @@ async fn a_machine_behind_the_log_applies_from_its_mark() {
             > 0
     })
     .await;
-    // A flush that runs late covers every entry. The next one is then ten entries away, so a further crash loses a write.
+    // The state machine may have been flushed so late that the crash loses nothing. The next flush is then ten entries away, so
+    // write and crash again.
     let mut lost = 0;
     for n in 35..38 {
         let key = format!("k{n}");
@@ -313,7 +314,8 @@ async fn a_replica_that_lacks_entries_lets_another_lead_until_it_has_them() {
     world.stop().await;
 }
 
-/// The leader of a deleted table hands over to a successor, which is being removed as well.
+/// When a table is deleted, its partition's leader hands over to a replica that is being removed too. That replica must stop
+/// campaigning.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stopped_replica_gives_up_its_campaign() {
     let world = World::start(3, HostConfig::default()).await;

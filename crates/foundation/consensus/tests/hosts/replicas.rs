@@ -380,7 +380,7 @@ async fn idle_groups_say_nothing() {
     }
     let traffic = |at: usize| world.host(at).traffic();
     let pulses = || (0..3).map(|at| traffic(at).pulses).sum::<u64>();
-    // All commit notices have been sent once a full heartbeat interval passes without one.
+    // The leader has sent all commit index updates once a full heartbeat interval passes without one.
     let quiet = eventually("quiet", || async {
         let before: Vec<_> = (0..3).map(traffic).collect();
         let pulses_before = pulses();
@@ -437,7 +437,8 @@ async fn all_groups_of_a_killed_host_find_leaders() {
     world.stop().await;
 }
 
-/// Reads are safe only if nobody is elected while a read permit is valid. A vote in that time would show here as a second leader.
+/// Lease reads are safe only if nobody is elected while the leader's lease is valid. A vote in that time would show here as a
+/// second leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nobody_is_elected_while_a_lease_holds() {
     let world = World::start(3, HostConfig::default()).await;

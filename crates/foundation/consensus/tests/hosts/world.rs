@@ -30,7 +30,7 @@ pub(crate) struct State {
     pub(crate) values: BTreeMap<String, String>,
     /// How often each command was applied to this state, to detect double application.
     pub(crate) applies: BTreeMap<String, u64>,
-    /// A snapshot's loading was cut short.
+    /// Whether the install of a snapshot was interrupted.
     pub(crate) torn: bool,
 }
 
@@ -143,7 +143,7 @@ impl DurableMachine for Map {
     }
 }
 
-/// A host and what runs it: its connections end with its runtime, as with a process.
+/// A Raft host and its Tokio runtime. Dropping the runtime closes the host's connections, as the exit of a process would.
 pub(crate) struct Running {
     caller: Arc<Caller>,
     pub(crate) host: Arc<Host>,

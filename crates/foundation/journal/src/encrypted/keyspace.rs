@@ -83,12 +83,12 @@ pub struct Guard<'a> {
 }
 
 impl Guard<'_> {
-    /// Its key.
+    /// The row's key.
     pub fn key(self) -> fjall::Result<UserKey> {
         self.raw.key()
     }
 
-    /// Its value.
+    /// The row's decrypted value.
     pub fn value(self) -> fjall::Result<Vec<u8>> {
         Ok(self.into_inner()?.1)
     }

@@ -14,7 +14,8 @@ use super::database::Inner;
 const STEP_ROWS_MAX: usize = 256;
 const STEP_BYTES_MAX: usize = 1 << 20;
 
-/// The databases with unfinished migrations. Their owners lie several layers below the node, which runs the migrations.
+/// A process-wide registry of the databases that still hold unencrypted values. The node encrypts them, but has no direct handle on
+/// them.
 static UNFINISHED: Mutex<Vec<Weak<Inner>>> = Mutex::new(Vec::new());
 
 pub(super) fn register(database: &Arc<Inner>) {

@@ -56,7 +56,7 @@ pub enum CallError {
     Refused {
         /// The node that was called.
         node: NodeId,
-        /// Its reason.
+        /// The server's reason.
         why: String,
     },
 }
@@ -96,7 +96,8 @@ impl Caller {
         }
     }
 
-    /// As [`Caller::separate`], but muting this caller does not affect it.
+    /// Clones this RPC client with its own connections. Unlike with [`Caller::separate`], the clone keeps working while this client
+    /// is muted.
     #[must_use]
     pub fn never_muted(&self) -> Caller {
         Caller {
@@ -113,7 +114,7 @@ impl Caller {
         self.is_muted.store(is_muted, Ordering::Relaxed);
     }
 
-    /// See [`Caller::set_muted`].
+    /// Whether all calls of this RPC client are made to fail; see [`Caller::set_muted`].
     #[must_use]
     pub fn is_muted(&self) -> bool {
         self.is_muted.load(Ordering::Relaxed)
@@ -203,7 +204,8 @@ impl Caller {
     fn peer(&self, node: &NodeId, address: SocketAddr) -> Arc<Peer> {
         let version = self.directory.version();
         let mut peers = self.peers.lock().expect("no holder panics");
-        // Reconnect after the directory changes, so that the peer's certificate is checked against new revocations.
+        // Reconnect after the list of node addresses and revocations changes, so that the peer's certificate is checked against new
+        // revocations.
         let kept = peers
             .get(&address)
             .filter(|peer| peer.node == *node && peer.directory_version == version);

@@ -36,7 +36,7 @@ const WORDS_MAX: usize = 1_024;
 
 type Word = [u8; 32];
 
-/// The local listeners of this process by name, with the queue from which each accepts pipes.
+/// This process's same-host RPC listeners by socket name, each with the queue from which it accepts in-memory connections.
 static OWN_DOORS: Mutex<BTreeMap<Word, mpsc::UnboundedSender<DuplexStream>>> =
     Mutex::new(BTreeMap::new());
 

@@ -13,10 +13,10 @@ struct Failed {
     why: String,
 }
 
-/// A node at an address.
+/// The cached RPC connection to one node at one address.
 pub(super) struct Peer {
     pub(super) node: NodeId,
-    /// The version of the directory against which the node's certificate was checked.
+    /// The version of the revocation list against which the node's certificate was checked.
     pub(super) directory_version: u64,
     connected: RwLock<Option<Connected>>,
     connecting: tokio::sync::Mutex<Option<Failed>>,

@@ -190,7 +190,7 @@ impl RpcServer {
         })
     }
 
-    /// Refuses callers whose certificates this directory revokes, including connected ones.
+    /// Refuses callers whose certificates are revoked in `directory`, including those that are already connected.
     #[must_use]
     pub fn with_directory(mut self, directory: KnownDirectory) -> RpcServer {
         self.directory = directory;
@@ -333,15 +333,15 @@ async fn serve_connection(
     answers.give(reader, writer, requester, peer).await;
 }
 
-/// The server's handlers, and the state that authorizes callers.
+/// The RPC server's handlers, and the state that authorizes callers.
 struct Answers {
     router: Arc<Router>,
     directory: KnownDirectory,
 }
 
 impl Answers {
-    /// Serves the calls of a blocking low-latency connection (a lane). A refused caller is just dropped, and learns why on its
-    /// ordinary connection.
+    /// Serves the RPCs of a dedicated, blocking low-latency connection. A refused caller is just disconnected, and learns why on
+    /// its ordinary connection.
     async fn give_on_lane(&self, connection: io::Result<Connection>, requester: Requester) {
         let certificate = requester.certificate.clone();
         if requester.neighbour.is_some() || !self.directory.accepts(&certificate) {

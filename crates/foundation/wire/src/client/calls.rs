@@ -11,7 +11,7 @@ use quorate_base::{AccountId, RegionName};
 use crate::client::described::{from_xml, text};
 use crate::service::{Call, Service};
 
-/// A service of the Query protocol: its signing name and version.
+/// A service that speaks AWS's Query protocol: its SigV4 signing name and its API version.
 pub type QueryApi = (&'static str, &'static str);
 /// RDS.
 pub const RDS: QueryApi = ("rds", "2014-10-31");

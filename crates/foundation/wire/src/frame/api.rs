@@ -16,13 +16,13 @@ use crate::service::{Answer, Call, Service, Side};
 pub trait Api: Sized + Send + Sync {
     /// The service name in the credential scope.
     const SIGNING_NAME: &'static str;
-    /// The start of its `x-amz-target`, by which an unsigned request is recognised.
+    /// The prefix of the service's `x-amz-target` header, by which an unsigned request is recognised.
     const TARGET: Option<&'static str> = None;
-    /// Its protocol.
+    /// The service's wire protocol.
     const FORMAT: Format;
-    /// Its error codes.
+    /// The service's error codes.
     const CODES: Codes;
-    /// The operations that it offers.
+    /// The operations that the service offers.
     type Op: Operations;
     /// The operations' request parameters.
     type Input: Input;
@@ -32,13 +32,13 @@ pub trait Api: Sized + Send + Sync {
         Self::FORMAT.decode(call)
     }
 
-    /// Chooses whether Quorate or the forwarded endpoint answers this call. Operations that Quorate does not offer are always
-    /// forwarded.
+    /// Chooses whether Quorate answers this call, or forwards it to the configured upstream endpoint. Operations that Quorate does
+    /// not offer are always forwarded.
     fn route(&self, _parsed: &Parsed<'_, Self>) -> Side {
         Side::Here
     }
 
-    /// As [`Service::needs`].
+    /// The IAM permissions that the call requires, as [`Service::needs`] defines them.
     fn permissions(
         &self,
         parsed: &Parsed<'_, Self>,
@@ -55,7 +55,7 @@ pub trait Api: Sized + Send + Sync {
 pub struct Parsed<'a, A: Api> {
     /// The call.
     pub call: &'a Call,
-    /// Its operation.
+    /// The called operation.
     pub operation: A::Op,
     /// The operation's request parameters.
     pub input: A::Input,

@@ -64,7 +64,8 @@ impl Given {
         })
     }
 
-    /// Whether a parameter that the typed input has no field for is set to something other than clients' "unset" value.
+    /// Whether the request sets a parameter for which the typed input has no field. Values that clients send to mean "unset" do not
+    /// count.
     pub(super) fn asks_for(&self, name: &str) -> bool {
         let unasked = [json!(null), json!(false), json!(0), json!([]), json!({})];
         self.signature.has(name)
@@ -107,13 +108,13 @@ pub struct Member<T> {
 }
 
 impl<T> Member<T> {
-    /// Its value.
+    /// The request parameter's value, if it is present.
     pub fn get(&self) -> Option<&T> {
         self.is_read.as_ref()?.store(true, Ordering::Relaxed);
         self.value.as_ref()
     }
 
-    /// A copy of its value.
+    /// A copy of the request parameter's value, if it is present.
     pub fn cloned(&self) -> Option<T>
     where
         T: Clone,
@@ -126,7 +127,7 @@ impl<T> Member<T> {
         self.get().ok_or(Refusal::Missing(self.name))
     }
 
-    /// Its name and value, for [`object`].
+    /// The request parameter's name and value, for building a JSON [`object`].
     pub fn entry(&self) -> Option<(&'static str, Value)>
     where
         T: Serialize,
@@ -153,12 +154,12 @@ impl<T> Member<T> {
 }
 
 impl Member<String> {
-    /// The text, also an empty one.
+    /// The request parameter's text, even if it is empty.
     pub fn text(&self) -> Option<&str> {
         self.get().map(String::as_str)
     }
 
-    /// The text, unless it is empty.
+    /// The request parameter's text, unless it is empty.
     pub fn non_empty(&self) -> Option<&str> {
         self.text().filter(|text| !text.is_empty())
     }

@@ -74,7 +74,7 @@ pub struct Codes {
 }
 
 impl Codes {
-    /// The commonest codes, with this one for every invalid request.
+    /// The error codes that most AWS services use, with `code` for every kind of invalid request.
     #[must_use]
     pub const fn with_invalid(code: &'static str) -> Codes {
         Codes {
@@ -120,7 +120,7 @@ impl Codes {
 }
 
 impl Refusal {
-    /// Status 400, with a code that [`Codes`] lacks.
+    /// An error with HTTP status 400 and a service-specific code, for cases that [`Codes`] does not cover.
     pub fn coded(code: &'static str, why: impl ToString) -> Refusal {
         Refusal::Coded(FrontDoorError {
             status: StatusCode::BAD_REQUEST,

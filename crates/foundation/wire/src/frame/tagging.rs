@@ -8,7 +8,7 @@ use super::{Member, Refusal};
 use crate::access::{Need, with_tagging};
 use crate::tags::check_tag_map;
 
-/// Values by key.
+/// A resource's tags: values by key.
 pub type TagMap = BTreeMap<String, String>;
 
 /// Keys and values, in any of the shapes that AWS's services have for them.
@@ -77,7 +77,7 @@ impl<'a> TagChange<'a> {
         Ok(tags)
     }
 
-    /// The operation's own required permission, and those for the tag change.
+    /// The IAM permissions that a call requires: `own` for the operation itself, and those for adding and removing tags.
     #[must_use]
     pub fn needs(&self, own: Need) -> Vec<Need> {
         with_tagging(own, &self.added, self.removed)

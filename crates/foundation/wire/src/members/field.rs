@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 /// The values of parameters that have no field of their own, by name.
 pub type Others = BTreeMap<String, Vec<String>>;
 
-/// A field that holds a parameter's value. Values pass as texts: none for no value, one for a scalar, any number for a list.
+/// A field of a catalog record that stores a request parameter's value. Values pass as lists of strings: empty for no value, one
+/// for a scalar, any number for a list.
 pub trait Field {
-    /// The value.
+    /// The field's value as strings: none if it is unset, and one for a scalar.
     fn texts(&self) -> Vec<String>;
     /// Stores a value that has already been validated against the parameter's definition.
     fn set(&mut self, texts: &[String]);
@@ -53,7 +54,7 @@ impl Field for Vec<String> {
     }
 }
 
-/// A record that holds parameters. [`holder!`](crate::holder) implements it.
+/// A catalog record that stores request parameters by their AWS names. [`holder!`](crate::holder) implements it.
 pub trait Holder {
     /// A parameter's value.
     fn member(&self, name: &str) -> Vec<String>;
@@ -74,8 +75,8 @@ impl Holder for Others {
     }
 }
 
-/// Implements [`Holder`]: says which field has which parameter. `_` names the holder of all other parameters, where the record
-/// has one. The parameters under `computed` appear in responses, but are not set from requests.
+/// Implements [`Holder`] for a catalog record, by mapping each request parameter to a field. `_` names the field that stores all
+/// other parameters, if there is one. The parameters under `computed` appear in responses, but are not set from requests.
 #[macro_export]
 macro_rules! holder {
     ($record:ty as $it:ident { $($($name:literal)|+ => $field:expr,)* $(_ => $others:expr,)? }

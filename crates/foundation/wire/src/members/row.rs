@@ -38,11 +38,11 @@ pub(super) enum Kind {
     Any,
 }
 
-/// The definition of a request parameter. Parameters that are not parsed from their definition may share one.
+/// The definition of an API request parameter. Several parameters may share one, unless it also drives their parsing.
 #[derive(Debug, Clone, Copy)]
 pub struct Row {
     pub(super) name: &'static str,
-    /// The other parameters that share the row.
+    /// The names of the other request parameters that share this definition.
     pub(super) further_names: &'static [&'static str],
     /// The actions that accept the parameter, by their one-letter codes; `*` for all actions of its table.
     actions: &'static str,
@@ -55,7 +55,8 @@ pub struct Row {
     pub(super) shown: Option<&'static str>,
     /// The phrase by which AWS's error messages refer to the parameter.
     called: Option<&'static str>,
-    /// If the parameter is restricted: the values accepted besides `false`, `0` and empty, and the advice given for any other.
+    /// If the request parameter is restricted: the values accepted besides `false`, `0` and empty, and the advice in the error for
+    /// any other value.
     pub(super) refusal: Option<(&'static [&'static str], &'static str)>,
 }
 
@@ -84,7 +85,7 @@ const fn shared_row(names: &'static [&'static str], actions: &'static str, kind:
     }
 }
 
-/// Parameters that the handlers read and act on.
+/// Defines request parameters that the handlers parse and act on themselves.
 #[must_use]
 pub const fn acted(names: &'static [&'static str], actions: &'static str) -> Row {
     shared_row(names, actions, Kind::Handled)
@@ -96,7 +97,8 @@ pub const fn recorded(names: &'static [&'static str], actions: &'static str) -> 
     acted(names, actions).recorded()
 }
 
-/// Parameters whose every value gives the same result here as at AWS, such as `IncludeShared` where nothing is shared.
+/// Defines request parameters that are accepted and ignored, because no value would change the result. An example is
+/// `IncludeShared`, since nothing is shared.
 #[must_use]
 pub const fn moot(names: &'static [&'static str], actions: &'static str) -> Row {
     shared_row(names, actions, Kind::Moot)
@@ -254,7 +256,7 @@ impl Row {
         }
     }
 
-    /// Values other than these are refused, as by [`refused`].
+    /// Makes the request parameter fail a request if it has a value other than those in `but`, as [`refused`] does.
     #[must_use]
     pub const fn refusing(self, but: &'static [&'static str], remedy: &'static str) -> Row {
         Row {

@@ -29,11 +29,11 @@ pub struct Listed {
     pub action: &'static str,
     /// The parameter.
     pub member: &'static str,
-    /// Whether the parameter is acted on, recorded or refused.
+    /// Whether Quorate acts on the request parameter, only stores it, or refuses it.
     pub fate: Fate,
-    /// The values that pass, where others are refused.
+    /// The values of the request parameter that are accepted, if all others are refused.
     pub unless: &'static [&'static str],
-    /// The advice that a refusal gives.
+    /// The advice in the error for a refused request parameter.
     pub remedy: Option<&'static str>,
 }
 
@@ -50,9 +50,10 @@ pub struct Table {
 }
 
 impl Table {
-    /// Defines a table of request parameters. `resource` is a plural, as in `DB instances`. Each action has a letter, by which
-    /// rows name it. The first row for a parameter and an action holds, so a table can put its differences before the rows of
-    /// another one.
+    /// Defines the request parameters of one kind of resource. `resource` is a plural, as in `DB instances`.
+    ///
+    /// Each API action has a letter, by which the parameter definitions (`rows`) name it. The first definition of a parameter for
+    /// an action wins, so a table can put its differences before another table's rows.
     #[must_use]
     pub const fn new(
         resource: &'static str,
@@ -108,7 +109,7 @@ impl Table {
         }))
     }
 
-    /// Sets a new resource's table-driven parameters from the request, or else to their defaults.
+    /// Sets a new resource's fields from the request parameters that this table defines, or else to their defaults.
     ///
     /// # Errors
     /// As [`InputError`].
@@ -117,7 +118,8 @@ impl Table {
         self.set(request, record)
     }
 
-    /// As [`Table::create`], for a record that is a copy of its source's: inherited parameters keep their values.
+    /// As [`Table::create`], for a restored or replicated resource whose record starts as a copy of its source's. Inherited
+    /// parameters keep the source's values.
     ///
     /// # Errors
     /// As [`InputError`].
@@ -136,7 +138,7 @@ impl Table {
         }
     }
 
-    /// Applies the request's table-driven parameters to the record immediately.
+    /// Applies the request parameters that this table defines to the resource's record immediately.
     ///
     /// # Errors
     /// As [`InputError`].
@@ -147,8 +149,8 @@ impl Table {
         Ok(())
     }
 
-    /// Applies the request's table-driven parameters to `record`, or to `pending` for those defined as deferred. Requesting the
-    /// current value cancels a pending change.
+    /// Applies the request parameters that this table defines to `record`, or to `pending` for those that take effect later.
+    /// Requesting the current value cancels a pending change.
     ///
     /// # Errors
     /// As [`InputError`].

@@ -24,7 +24,7 @@ pub struct Payload(Signed);
 
 enum Signed {
     Not,
-    /// A body signed by one hash. Its last piece is held back until that hash is verified.
+    /// A request body that is signed by one hash. Its last bytes are held back until that hash is verified.
     Whole {
         claimed: Vec<u8>,
         hash: Sha256,
@@ -66,7 +66,7 @@ impl Payload {
         })
     }
 
-    /// Whether only the chunks' contents come out, without their signatures and the trailer.
+    /// Whether verification strips the body's chunk signatures and trailer, so that only the chunks' contents are forwarded.
     #[must_use]
     pub fn is_decoded(&self) -> bool {
         matches!(self.0, Signed::InChunks(_))

@@ -18,18 +18,18 @@ const ACTION: &str = "connect";
 /// A service that accepts IAM login tokens.
 #[derive(Debug, Clone, Copy)]
 pub struct Audience {
-    /// Its name in a signature's scope.
+    /// The service's name in a SigV4 credential scope.
     pub service: &'static str,
     /// The parameter that names the user.
     user_parameter: &'static str,
 }
 
-/// Instances and clusters. A token's authority is an endpoint's host and port.
+/// IAM login tokens for RDS instances and Aurora clusters. A token's URL authority is an endpoint's host and port.
 pub const RDS: Audience = Audience {
     service: "rds-db",
     user_parameter: "DBUser",
 };
-/// Caches. A token's authority is the replication group's identifier.
+/// IAM login tokens for ElastiCache. A token's URL authority is the replication group's identifier.
 pub const ELASTICACHE: Audience = Audience {
     service: "elasticache",
     user_parameter: "User",
@@ -39,7 +39,7 @@ pub const ELASTICACHE: Audience = Audience {
 pub struct Expected<'a> {
     /// The service.
     pub audience: Audience,
-    /// The engine's user.
+    /// The database user that logs in.
     pub user: &'a str,
     /// The resource's region.
     pub region: &'a RegionName,

@@ -356,7 +356,7 @@ impl Member {
         let Some(engine) = &self.engine else {
             return Ok(());
         };
-        // Keep the proxy on the client port open during the shutdown: a primary waits for its replicas to catch up through it.
+        // Keep the proxy on the client port open during the shutdown, while a primary waits for its replicas to catch up.
         let ended = engine.end().await;
         // Acknowledged writes that the server lacked at its start are still missing, unless it has resynced since. A clean shutdown
         // does not change that.

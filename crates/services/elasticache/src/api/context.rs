@@ -98,7 +98,7 @@ impl Context<'_> {
         )?)
     }
 
-    /// The request, in the form that the code shared by all services uses to validate and store its parameters.
+    /// The action and its parameters, in the form that the shared parameter tables take for validating and storing them.
     pub(crate) fn request(&self) -> Request<'_> {
         Request {
             action: self.action,

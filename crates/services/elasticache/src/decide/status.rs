@@ -104,7 +104,7 @@ pub fn decide_status(cache: &Cache, sights: &Sights, seen: &[Watched]) -> Option
         || !unsettled(cache, sights).is_empty()
         || !is_guarded(cache, seen)
         || awaits_protection(cache, sights);
-    // A cache's creation completes only once all of its nodes have run, even if their hosts fail meanwhile.
+    // A cache's creation completes only once all of its nodes have run, whatever happens to their hosts later.
     let unmade = shards().any(|shard| {
         let mut members = shard.members.values();
         members.any(|member| member.state == MemberState::Placed)

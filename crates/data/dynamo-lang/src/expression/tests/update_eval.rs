@@ -296,7 +296,7 @@ fn return_values_hold_the_changed_paths_only() {
         ),
         // An index beyond the list's end yields neither an old nor a new value.
         ("SET l[99] = :v", None, None),
-        // The result reports the element that shifted into the removed element's position.
+        // For a removed list element, the new value reported is the element that shifted into its position.
         (
             "REMOVE l[1]",
             Some(item([("l", l([n("1")]))])),

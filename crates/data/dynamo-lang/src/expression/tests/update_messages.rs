@@ -118,7 +118,7 @@ fn words_and_placeholders() {
             "SET a = :gone, b = #gone",
             "An expression attribute name used in the document path is not defined; attribute name: #gone",
         ),
-        // Actions are read from the last to the first.
+        // The error of an update's last action is reported first.
         (
             "SET a = :first REMOVE b ADD c :last",
             "An expression attribute value used in expression is not defined; attribute value: :last",

@@ -11,7 +11,7 @@ use openraft::{EntryPayload, RaftLogId};
 use crate::host::config::{CACHED_BYTES_MAX, CACHED_ENTRIES_MAX};
 use crate::host::types::Entry;
 
-/// A cache of the newest log entries, each with the sequence number of the append that persists it.
+/// A cache of the newest Raft log entries, each with the sequence number of the disk write that persists it.
 #[derive(Default)]
 pub(crate) struct Cache {
     entries: VecDeque<(u64, Entry)>,
@@ -69,7 +69,8 @@ impl Cache {
         }
     }
 
-    /// Evicts entries while the cache exceeds its limits, but only those of appends numbered up to `durable`.
+    /// Evicts Raft log entries while the cache exceeds its limits, but only those that are on disk. `durable` is the sequence
+    /// number of the last synced write.
     pub(crate) fn trim(&mut self, durable: u64) {
         while self.entries.len() > CACHED_ENTRIES_MAX || self.bytes > CACHED_BYTES_MAX {
             if self
@@ -83,7 +84,7 @@ impl Cache {
         }
     }
 
-    /// Evicts all entries that are already synced: those of appends numbered up to `durable`.
+    /// Evicts all cached Raft log entries that are on disk. `durable` is the sequence number of the last synced write.
     pub(crate) fn clear(&mut self, durable: u64) {
         while self
             .entries

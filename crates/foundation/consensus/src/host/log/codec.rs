@@ -8,7 +8,7 @@ use crate::host::types::GroupId;
 /// Version of every value's encoding: postcard of openraft 0.9's types, and of `Payload`.
 const FORMAT: u8 = 1;
 
-/// The kinds of a group's metadata rows.
+/// The kinds of metadata rows that a Raft group has in the shared log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Vote = 1,

@@ -29,7 +29,7 @@ pub enum Space {
 pub struct Change {
     /// The keyspace.
     pub space: Space,
-    /// Its key.
+    /// The row's key.
     pub key: Vec<u8>,
     /// The new value; none for a deletion.
     pub value: Option<Vec<u8>>,

@@ -101,7 +101,7 @@ impl GroupLog {
         self.state.lock().expect("no holder panics")
     }
 
-    /// Locks this replica's read lease and its promises not to vote.
+    /// Locks this replica's lease state: its read lease as a leader, and its promise as a follower not to vote against the leader.
     pub(crate) fn guard(&self) -> MutexGuard<'_, Guard> {
         self.guard.lock().expect("no holder panics")
     }
@@ -111,7 +111,7 @@ impl GroupLog {
         self.state().vote.unwrap_or_default()
     }
 
-    /// Whether voters may still be persisting the last election's votes. A new election would cancel it.
+    /// Whether the Raft voters may still be persisting the last election's votes. A new election would cancel that one.
     pub(crate) fn is_vote_settling(&self, now: BootTime) -> bool {
         now < self.state().vote_settles_at
     }

@@ -9,7 +9,8 @@
 
 use std::collections::VecDeque;
 
-/// The leader's log entries that await their local fsync: each one's index, ascending, and its append's sequence number.
+/// The leader's Raft log entries that await their local fsync. Each has its log index, ascending, and the sequence number of the
+/// disk write that persists it.
 #[derive(Default)]
 pub(super) struct Unsynced(VecDeque<(u64, u64)>);
 

@@ -23,13 +23,14 @@ const BATCH_CHANGES_MAX: usize = 4_096;
 
 /// One queued write to the shared log. Each group's writes reach the disk in queue order.
 pub(crate) enum Write {
-    /// Entries, and the callback to notify. A leader waits in [`SharedLog::synced`] instead.
+    /// Appends Raft log entries, with the callback to notify once they are durable. A leader has no callback, and waits in
+    /// [`SharedLog::synced`] instead.
     Append(u64, Vec<Entry>, Option<LogFlushed<Types>>),
     /// A metadata row of the group.
     Meta(Kind, Vec<u8>),
     /// Deletes the entries in an inclusive range of indexes.
     Remove(u64, u64),
-    /// Deletes all of the group's rows.
+    /// Deletes all of a Raft group's rows from the shared log.
     Forget,
     /// Writes nothing, and notifies the sender once all earlier writes are durable.
     Barrier(oneshot::Sender<()>),
@@ -305,7 +306,7 @@ impl Writer {
             for append in answers.appends {
                 append.log_io_completed(Err(io::Error::other(why.clone())));
             }
-            // Dropping the barriers notifies their waiters.
+            // The batch has failed. Returning drops the channels of the callers that wait for it to be durable, which wakes them.
             return;
         }
         if answers.number > 0 {

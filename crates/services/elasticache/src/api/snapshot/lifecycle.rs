@@ -215,7 +215,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     Ok(vec![shape::to_element(context, &id, &snapshot, true)])
 }
 
-/// Marks a snapshot as `deleting`, unless a copy or a restore is reading it.
+/// Marks a snapshot as `deleting`, unless it is being read, as by a copy.
 pub(crate) async fn begin_deletion(
     context: &Context<'_>,
     kind: Kind,

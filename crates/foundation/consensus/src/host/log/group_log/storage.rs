@@ -72,8 +72,8 @@ impl RaftLogStorage<Types> for GroupLog {
         self.clone()
     }
 
-    /// Persists a vote, after waiting for any lease promise to the current leader to expire. This is what enforces those
-    /// promises.
+    /// Persists a Raft vote, but only after this replica's promise not to vote during the current leader's lease has expired. That
+    /// wait is what enforces the promise.
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
         loop {
             let wait = self.guard().begin_vote(vote, BootTime::now());
@@ -94,7 +94,8 @@ impl RaftLogStorage<Types> for GroupLog {
         let mut state = self.state();
         let now = BootTime::now();
         state.vote = Some(*vote);
-        // Allow for two more fsyncs like this one: the peer saves the vote, and then the winner saves its committed vote.
+        // Estimate when the election ends, allowing for two more fsyncs like this one. The peer saves the vote, and then the winner
+        // saves its committed vote.
         state.vote_settles_at = now + (now.since(began) * 2).min(VOTE_SETTLES_MAX);
         Ok(())
     }
